@@ -43,6 +43,66 @@ interface CborLibrary {
     float: unknown;
   };
 }
+/**
+ * A value that was received. Like the result of JSON.parse, it has whatever type the program claims.
+ */
+type Untyped = any;
+type Fields = Record<string, unknown>;
+interface WireError {
+  code: number;
+  message: string;
+  details?: Fields | null;
+}
+interface WireCommand {
+  name: string;
+  fun: string;
+  args?: unknown[];
+  kwargs?: Fields;
+  locs?: string[];
+  refs?: Record<string, (string | number)[]>;
+  prefer?: string[];
+  key?: string | number | bigint | null;
+  at_each?: string[];
+  require_shards?: number;
+  for_each?: string[];
+  optional?: {
+    after_ms?: number;
+    fallback?: unknown;
+  };
+}
+/** A request of the JSON protocol, without role and u. */
+interface WireRequest {
+  cmds: WireCommand[];
+  refs?: string;
+  return?: string[];
+  timeout_ms?: number;
+  [field: string]: unknown;
+}
+/** A call that a worker receives. */
+interface WireCall {
+  u: string;
+  /** The name of the function. */
+  command: string;
+  args: Untyped[];
+  kwargs: Record<string, Untyped>;
+  /** The locs that the caller asked for. */
+  locs: string[];
+  /** The locs of the registration that was called. */
+  offer_locs?: string[];
+  /** In a fan-out over locs, the loc that this call is for. */
+  shard?: string;
+  stream?: boolean;
+  window?: number;
+  /** The time that remained until the deadline when the call was sent. */
+  timeout_ms?: number;
+  traceparent?: string;
+  headers: Record<string, string>;
+  /** Undefined for an anonymous caller. */
+  caller?: {
+    name: string;
+    claims: Record<string, string>;
+  };
+}
 type Log = (message: string, error?: unknown) => void;
 /** Certificates and keys in PEM format. */
 interface TLSOptions {
@@ -176,6 +236,13 @@ declare class Request {
   message(): WireRequest;
 }
 type URLs = string | URL | readonly (string | URL)[];
+/** The parameter of a function that takes a stream. */
+interface InputParameter {
+  /** Its index among the parameters. */
+  position: number;
+  /** Whether it reads bytes, as chunks of type Uint8Array. Otherwise it reads values. */
+  bytes?: boolean;
+}
 /** The value of `this` in a worker's function. */
 interface CallContext extends WireCall {
   /** Aborted when the call is canceled or times out, or its connection is lost. */
@@ -189,6 +256,8 @@ interface Offer {
   run?: WorkerFunction;
   /** In place of run, the URL of a module that exports the function. It runs in worker threads. Node.js only. */
   module?: string | URL;
+  /** The parameter that takes a stream. The function gets an async iterable there, even if the caller passes a list. */
+  input?: InputParameter;
   /** The labels of the data or device that the function runs against. */
   locs?: readonly string[];
   /** Whether a call may safely run twice. */
@@ -244,7 +313,7 @@ declare class Cluster {
   constructor(urls?: URLs, options?: ClusterOptions);
   /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
   with(options: CallOptions): this;
-  /** Calls a function and returns its result. */
+  /** Calls a function and returns its result. One argument may be an iterator, a stream or a Blob, which is streamed. */
   call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T>;
   /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
   stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void>;
@@ -261,63 +330,3 @@ declare class Cluster {
 }
 export { Busy, Cluster, codes, Command, Keywords, MpregError, Request };
 export type { CallContext, CallOptions, ClusterOptions, LeftOut, Offer, ProgressEvent, Results, Token, Worker };
-/**
- * A value that was received. Like the result of JSON.parse, it has whatever type the program claims.
- */
-type Untyped = any;
-type Fields = Record<string, unknown>;
-interface WireError {
-  code: number;
-  message: string;
-  details?: Fields | null;
-}
-interface WireCommand {
-  name: string;
-  fun: string;
-  args?: unknown[];
-  kwargs?: Fields;
-  locs?: string[];
-  refs?: Record<string, (string | number)[]>;
-  prefer?: string[];
-  key?: string | number | bigint | null;
-  at_each?: string[];
-  require_shards?: number;
-  for_each?: string[];
-  optional?: {
-    after_ms?: number;
-    fallback?: unknown;
-  };
-}
-/** A request of the JSON protocol, without role and u. */
-interface WireRequest {
-  cmds: WireCommand[];
-  refs?: string;
-  return?: string[];
-  timeout_ms?: number;
-  [field: string]: unknown;
-}
-/** A call that a worker receives. */
-interface WireCall {
-  u: string;
-  /** The name of the function. */
-  command: string;
-  args: Untyped[];
-  kwargs: Record<string, Untyped>;
-  /** The locs that the caller asked for. */
-  locs: string[];
-  /** The locs of the registration that was called. */
-  offer_locs?: string[];
-  /** In a fan-out over locs, the loc that this call is for. */
-  shard?: string;
-  stream?: boolean;
-  window?: number;
-  /** The time that remained until the deadline when the call was sent. */
-  timeout_ms?: number;
-  traceparent?: string;
-  headers: Record<string, string>;
-  /** Undefined for an anonymous caller. */
-  caller?: {
-    name: string;
-    claims: Record<string, string>;
-  };
-}

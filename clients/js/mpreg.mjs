@@ -442,10 +442,13 @@ function isPlain(value, depth = 0) {
   }
   if (Object.getPrototypeOf(value) !== Object.prototype)
     return false;
-  for (const key in value)
+  let empty = true;
+  for (const key in value) {
     if (!isPlain(value[key], depth + 1))
       return false;
-  return true;
+    empty = false;
+  }
+  return !empty || !hasHiddenContents(value);
 }
 
 /**
@@ -484,11 +487,50 @@ function normalize(original, path, how = {}) {
     return new Set(normalizeList([...value], path, how));
   if (type === "Map")
     return normalizeMap(value, path, how);
-  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0))
-    throw unsendable(`a value of type ${type}`, path);
   if (isRawJSON(value))
     return /^-?\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
+  checkObject(value, type, path);
   return normalizeObject(value, path, how);
+}
+
+/** Throws unless an object's own properties are its contents. */
+function checkObject(object, type, path) {
+  if (isStream(object) || isBlob(object)) {
+    throw unsendable(isBlob(object) ? "a Blob or File" : "a stream or iterator", path, "; a call can stream only one, as a positional argument");
+  }
+  if (typeof object.then === "function")
+    throw unsendable("a value of type Promise", path);
+  if (isBuiltIn(object, type))
+    throw unsendable(`a value of type ${type}`, path);
+  if (Object.keys(object).length > 0)
+    return;
+  if (type !== "Object")
+    throw unsendable(`a value of type ${type}`, path);
+  if (hasHiddenContents(object))
+    throw unsendable("an object whose contents are not its own properties", path, "; give it a toJSON method");
+}
+
+/** Reports whether an object keeps its contents in the runtime, whichever properties a program has added to it. */
+function isBuiltIn(object, type) {
+  if (type === "Object")
+    return "BYTES_PER_ELEMENT" in object; // a proxy of a typed array
+  if (/^(Error|RegExp|Blob|File|Weak\w+)$/.test(type))
+    return true; // also of another realm
+  const Class = globalThis[type];
+  return typeof Class === "function" && object instanceof Class && type !== "EventTarget"; // which is only a base class
+}
+
+/** Reports whether an object without properties of its own has data all the same: items, or inherited properties. */
+function hasHiddenContents(object) {
+  if (Symbol.iterator in object || Symbol.asyncIterator in object)
+    return true;
+  // The last prototype is that of all objects in some realm.
+  for (let parent = Object.getPrototypeOf(object); parent && Object.getPrototypeOf(parent); parent = Object.getPrototypeOf(parent)) {
+    const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
+    if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function")))
+      return true;
+  }
+  return false;
 }
 
 /** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */
@@ -513,16 +555,26 @@ function isRawJSON(value) {
 }
 
 /**
- * Reports whether a function's result is a stream. An object that has data of its own is a value even if it is
+ * Reports whether an argument or a result is a stream. An object that has data of its own is a value even if it is
  * iterable, like a page of search results.
  */
 function isStream(value) {
   if (typeof value !== "object" || value === null)
     return false;
-  const { next, pipe, toJSON } = value;
+  const { next, getReader, pipe, on, toJSON } = value;
+  if (typeof getReader === "function")
+    return true;
   if (typeof next === "function")
     return Symbol.asyncIterator in value || Symbol.iterator in value;
-  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
+  if (!(Symbol.asyncIterator in value))
+    return false;
+  return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
+}
+
+/** Reports whether a value is a Blob or a File, including one of another realm or of a polyfill. */
+function isBlob(value) {
+  const { stream, arrayBuffer } = value;
+  return typeof stream === "function" && typeof arrayBuffer === "function" && "size" in value;
 }
 
 function normalizeAt(step, value, path, how) {
@@ -556,6 +608,8 @@ function normalizeMap(map, path, how) {
     const step = typeof key === "string" ? key : result.size;
     result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
   }
+  if (result.size < map.size)
+    throw unsendable("a Map with keys that are equal once they are converted", path);
   return objectIfPossible(result);
 }
 
@@ -813,6 +867,15 @@ function base64(bytes) {
   return btoa(binary);
 }
 
+/** Returns undefined for text that is not base64, which Buffer would decode in part. */
+function fromBase64(text) {
+  if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text))
+    return undefined;
+  if (globalThis.Buffer)
+    return bytesOf(globalThis.Buffer.from(text, "base64"));
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
 const mayHaveLargeInteger = /[:,[\s-]\d{16}/; // 2^53 has 16 digits
 
 /** Like JSON.parse for the text of an object, but integers that a number cannot hold exactly become bigints. */
@@ -1018,7 +1081,7 @@ function explain(error) {
 
 async function createWebSocket(url, { protocols, tls, lookup }, handshake) {
   const Global = globalThis.WebSocket;
-  const isWsPackage = Global && "terminate" in Global.prototype;
+  const isWsPackage = Global && "once" in Global.prototype;
   if (Global && !isWsPackage) {
     const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher)
@@ -1193,6 +1256,7 @@ class Writer {
   }
 }
 
+const progressRoles = new Set(["rpc-item", "rpc-event", "pull"]); // these precede the response to a request
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
 const largeUpload = 64 << 10;
@@ -1419,14 +1483,15 @@ class Link {
       return;
     }
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
-    const receiver = isResponse || message.role === "rpc-item" || message.role === "rpc-event" ? this.#pending.get(message.u) : undefined;
+    const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
+    const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
     if (!receiver) {
-      this.listener?.message(this, message);
+      this.listener?.message(this, message, size);
       return;
     }
     if (isResponse)
       this.#pending.delete(message.u);
-    receiver(message, message.role === "rpc-item" ? payloadSize(data) : 0);
+    receiver(message, size);
     this.#closeIfDone();
   }
 
@@ -1525,7 +1590,8 @@ class Attempts {
       return last;
     const executed = this.#executed(last);
     const partial = executed === "no" && this.#started.length > 0 ? { partial: true } : {};
-    return new MpregError(last.code, last.message, { ...last.details, ...partial, executed, attempts: this.count + 1 });
+    const error = new MpregError(last.code, last.message, { ...last.details, ...partial, executed, attempts: this.count + 1 });
+    return "cause" in last ? Object.assign(error, { cause: last.cause }) : error;
   }
 
   /** Returns whether any attempt ran the command that the last error is about. */
@@ -1554,6 +1620,293 @@ class RetryBudget {
   }
 }
 
+/** What an item of an input stream costs besides its size, in bytes of credit. */
+const inputOverhead = 64;
+
+// src/sender.ts
+
+// A generator may block the event loop after any item, which would hold back a deferred write. So its items share
+// writes only after this many have followed each other within the gap, in milliseconds.
+const burstItems = 8;
+const burstGap = 1;
+
+/** The sender's side of a stream's flow control. It holds at most the one item that is being sent. */
+class ItemSender {
+  #link;
+  #canceled;
+  #credit; // bytes is negative after an item that cost more than was left
+  #overhead;
+  #slice = new TimeSlice();
+  #burst = 0;
+  #lastWrite = -Infinity;
+  #wake;
+
+  /** An item costs its size plus the overhead, in bytes. */
+  constructor(link, credit, canceled, overhead = 0) {
+    this.#link = link;
+    this.#canceled = canceled;
+    this.#credit = credit;
+    this.#overhead = overhead;
+    onAbort(canceled, () => this.#wake?.());
+  }
+
+  grant({ items, bytes }) {
+    this.#credit.items += items;
+    this.#credit.bytes += bytes;
+    if (this.#hasCredit)
+      this.#wake?.();
+  }
+
+  /** Writes an item when there is credit and its turn has come. It throws if the call is canceled first. */
+  async send(data) {
+    if (!this.#hasCredit && !this.#canceled.aborted)
+      await this.#waitForCredit();
+    this.#canceled.throwIfAborted();
+    if (this.#link.congested)
+      await this.#writeInTurn(data);
+    else
+      this.#write(data);
+    if (this.#slice.usedUp())
+      await nextTurn();
+    this.#canceled.throwIfAborted();
+  }
+
+  get #hasCredit() {
+    return this.#credit.items > 0 && this.#credit.bytes > 0;
+  }
+
+  #waitForCredit() {
+    const woken = new Deferred();
+    this.#wake = woken.resolve;
+    return woken.promise;
+  }
+
+  async #writeInTurn(data) {
+    const done = new Deferred();
+    const withdraw = this.#link.inTurn(() => {
+      this.#write(data);
+      done.resolve();
+    });
+    const unsubscribe = onAbort(this.#canceled, () => {
+      withdraw();
+      done.resolve();
+    });
+    await done.promise;
+    unsubscribe();
+  }
+
+  #write(data) {
+    const now = performance.now();
+    this.#burst = now - this.#lastWrite < burstGap ? this.#burst + 1 : 0;
+    this.#lastWrite = now;
+    this.#credit.items--;
+    this.#credit.bytes -= payloadSize(data) + this.#overhead;
+    this.#link.send(data, this.#burst >= burstItems);
+  }
+}
+
+const endOfItems = { done: true, value: undefined };
+
+/**
+ * Reads a program's iterator, stream or Blob. Unlike a for-await loop, it can close one that is waiting for its
+ * next item. Nothing is read before the first call of next.
+ */
+class Source {
+  /** Whether the items are chunks of bytes, whose boundaries mean nothing. It is known after the first read. */
+  chunked = false;
+  #stream;
+  #iterator;
+  #exhausted = false;
+  #reading;
+  #closed;
+
+  constructor(stream) {
+    this.#stream = stream;
+    // Without a listener, a file that fails to open would end the process. The first read reports the error.
+    if (isNodeStream(stream))
+      stream.on("error", () => { });
+  }
+
+  get opened() {
+    return this.#iterator !== undefined;
+  }
+
+  /** Reads the next item. After close it reports the end, which the caller must not take for a clean one. */
+  next() {
+    if (this.#closed)
+      return Promise.resolve(endOfItems);
+    const reading = (this.#reading = new Deferred());
+    this.#read().then(reading.resolve, reading.reject);
+    return reading.promise;
+  }
+
+  /** Resolves when the stream has cleaned up. An async generator does so only when it reaches its next yield. */
+  close() {
+    return (this.#closed ??= this.#release().finally(() => this.#reading?.resolve(endOfItems)));
+  }
+
+  async #read() {
+    const step = (this.#iterator ??= this.#open()).next();
+    const { done, value } = "then" in step ? await step : { done: step.done, value: await step.value };
+    if (!done)
+      return { done: false, value };
+    this.#exhausted = true;
+    return endOfItems;
+  }
+
+  #open() {
+    const stream = this.#stream;
+    if (isBlob(stream)) {
+      this.chunked = true;
+      return readerOf(stream.stream());
+    }
+    if ("getReader" in stream) {
+      this.chunked = isByteStream(stream);
+      return readerOf(stream);
+    }
+    this.chunked = isNodeStream(stream) && stream.readableObjectMode === false;
+    return Symbol.asyncIterator in stream ? stream[Symbol.asyncIterator]() : stream[Symbol.iterator]();
+  }
+
+  async #release() {
+    const stream = this.#stream;
+    await Promise.resolve(); // a generator that is running cannot be closed, and it may be the one that cancels its call
+    if (this.#exhausted)
+      return;
+    if (isNodeStream(stream))
+      stream.destroy(); // its iterator would wait for the next chunk
+    else if (this.#iterator)
+      await this.#iterator.return?.();
+    else if ("getReader" in stream)
+      await stream.cancel();
+    else if ("next" in stream)
+      await stream.return?.();
+  }
+}
+
+function isNodeStream(stream) {
+  const { pipe, on, destroy } = stream;
+  return typeof pipe === "function" && typeof on === "function" && typeof destroy === "function";
+}
+
+/** Only a stream of bytes has this kind of reader. */
+function isByteStream(stream) {
+  try {
+    stream.getReader({ mode: "byob" }).releaseLock();
+    return true;
+  }
+  catch {
+    return false;
+  }
+}
+
+/** A ReadableStream's own iterator, which Safari lacks, cancels it only after the read that is under way. */
+function readerOf(stream) {
+  const reader = stream.getReader();
+  return {
+    next: () => reader.read(),
+    return: () => reader.cancel().then(() => endOfItems, () => endOfItems), // it rejects if the stream has failed
+  };
+}
+
+// src/upload.ts
+
+/** The key under which a request carries its input stream, which is not a part of its message. */
+const inputStream = Symbol("inputStream");
+
+const maxChunkBytes = 64 << 10;
+
+// A closed iterator looks like an empty one, so a program that repeats a failed call would upload nothing, and succeed.
+const spentStreams = new WeakSet();
+
+/** Reports whether an argument is sent as an input stream. */
+function isInput(value) {
+  if (typeof value !== "object" || value === null || "toJSON" in value)
+    return false;
+  return isStream(value) || isBlob(value);
+}
+
+/** The caller's side of an input stream. It reads nothing until the function does, so until then it survives retries. */
+class Upload {
+  #stream;
+  #source;
+  #stopped = new AbortController();
+  #sender;
+  #items = 0;
+
+  constructor(stream) {
+    if (spentStreams.has(stream))
+      throw notExecuted(codes.invalidArgument, "the input stream was used by an earlier call; create a new one");
+    if ("next" in stream || "getReader" in stream || "pipe" in stream)
+      spentStreams.add(stream);
+    this.#stream = stream;
+    this.#source = new Source(stream);
+  }
+
+  /** Whether the function has asked for input, which proves that it runs. */
+  get started() {
+    return this.#sender !== undefined;
+  }
+
+  /** Sends the stream as the input of a request, as grant allows. It throws an MpregError if the stream is incomplete. */
+  async send(link, u, library) {
+    const { signal } = this.#stopped;
+    const sender = new ItemSender(link, { items: Infinity, bytes: 0 }, signal, inputOverhead);
+    this.#sender = sender;
+    for (let step; !(step = await this.#read()).done;) {
+      for (const item of itemsOf(step.value, this.#source.chunked)) {
+        await sender.send(this.#encode(u, item, library));
+        this.#items++;
+      }
+    }
+    signal.throwIfAborted();
+    link.send(JSON.stringify({ role: "input-end", u, items: this.#items }));
+  }
+
+  grant(bytes) {
+    this.#sender?.grant({ items: 0, bytes });
+  }
+
+  /** Stops sending and closes the stream, without waiting for that. An unread generator stays usable. */
+  close(log) {
+    this.#stopped.abort();
+    if (!this.#source.opened && /^(Async)?Generator$/.test(typeName(this.#stream)))
+      spentStreams.delete(this.#stream);
+    else
+      this.#source.close().catch((error) => log("cannot close an input stream:", error));
+  }
+
+  async #read() {
+    try {
+      return await this.#source.next();
+    }
+    catch (cause) {
+      throw Object.assign(new MpregError(codes.canceled, `the input stream failed: ${messageOf(cause)}`, { executed: "yes" }), { cause });
+    }
+  }
+
+  #encode(u, item, library) {
+    try {
+      return encodeMessage({ role: "input", u, item: item ?? null }, library);
+    }
+    catch (error) {
+      throw new MpregError(codes.invalidArgument, `item ${this.#items} of the input stream: ${messageOf(error)}`, { executed: "yes", item: this.#items });
+    }
+  }
+}
+
+/** Returns the items that a value of a source is sent as. A Buffer becomes a byte string, which its JSON form is not. */
+function* itemsOf(value, chunked) {
+  const bytes = typeName(value) === "Uint8Array" ? bytesOf(value) : undefined;
+  if (bytes && chunked) {
+    for (let start = 0; start < bytes.length; start += maxChunkBytes)
+      yield bytes.subarray(start, start + maxChunkBytes);
+  }
+  else {
+    yield bytes ?? value;
+  }
+}
+
 // src/exchange.ts
 
 /** The setting that ties a nested call to the link of its parent, because call IDs are valid only there. */
@@ -1569,6 +1922,7 @@ class Exchange {
   #request;
   #settings;
   #onItem;
+  #upload;
   #attempts = new Attempts();
   #deadline;
   #traceparent;
@@ -1585,6 +1939,8 @@ class Exchange {
     this.#request = request;
     this.#settings = settings;
     this.#onItem = onItem;
+    if (request[inputStream])
+      this.#upload = new Upload(request[inputStream]);
     const timeout = settings.timeout ?? (request.timeout_ms || Infinity);
     this.#deadline = timeout < Infinity ? performance.now() + timeout : Infinity;
   }
@@ -1592,14 +1948,14 @@ class Exchange {
   /** Returns the successful response, or throws. */
   async run() {
     const { signal, traceparent, onLeftOut, onBehalfOf } = this.#settings;
-    const parent = onBehalfOf == null ? undefined : this.#settings[parentLink];
-    signal?.throwIfAborted();
-    this.#traceparent = typeof traceparent === "function" ? traceparent() : traceparent;
-    this.#connection.retryBudget.deposit();
+    const parent = onBehalfOf == null ? undefined : this.#settings[parentLink]?.();
     const unsubscribe = signal && onAbort(signal, () => this.abort(signal.reason));
-    if (this.#deadline < Infinity)
-      this.#cancelTimer = after(this.#deadline - performance.now(), () => this.#expire());
     try {
+      signal?.throwIfAborted();
+      this.#traceparent = typeof traceparent === "function" ? traceparent() : traceparent;
+      this.#connection.retryBudget.deposit();
+      if (this.#deadline < Infinity)
+        this.#cancelTimer = after(this.#deadline - performance.now(), () => this.#expire());
       for (;;) {
         const link = parent ?? this.#connection.current() ?? (await this.#waitForLink());
         const verification = parent ? undefined : link.verify(); // a nested call has no other link to go to
@@ -1614,7 +1970,7 @@ class Exchange {
         const tokenGeneration = link.credentials?.generation;
         const response = await this.#attempt(link);
         if (response.error) {
-          await this.#prepareRetry(link, fromWire(response.error), tokenGeneration);
+          await this.#prepareRetry(link, this.#failureOf(response.error), tokenGeneration);
           continue;
         }
         if (response.undecodable)
@@ -1630,6 +1986,7 @@ class Exchange {
     finally {
       unsubscribe?.();
       this.#cancelTimer?.();
+      this.#upload?.close(this.#connection.config.log);
     }
   }
 
@@ -1661,7 +2018,18 @@ class Exchange {
 
   #timeoutError() {
     const reason = this.#inFlight ? "the node did not respond" : (this.#connection.dialError?.message ?? "the request was not sent");
-    return new MpregError(codes.deadlineExceeded, `deadline exceeded: ${reason}`, { executed: this.#inFlight ? "maybe" : "no" });
+    const executed = this.#upload?.started ? "yes" : this.#inFlight ? "maybe" : "no";
+    return new MpregError(codes.deadlineExceeded, `deadline exceeded: ${reason}`, { executed });
+  }
+
+  #failureOf(error) {
+    const failure = fromWire(error);
+    if (this.#upload?.started)
+      failure.details.executed = "yes";
+    if (this.#upload && rejectsInputField(failure)) {
+      return new MpregError(codes.invalidArgument, "the node is too old for input streams; upgrade it, or pass a list or bytes", failure.details);
+    }
+    return failure;
   }
 
   #waitForLink() {
@@ -1709,7 +2077,7 @@ class Exchange {
     const data = this.#encode(u, link);
     if (link.writable) {
       this.#inFlight = true;
-      link.request(u, data, (message, size) => this.#receive(message, size, resolve));
+      link.request(u, data, (message, size) => this.#receive(link, message, size, resolve));
     }
     else {
       resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
@@ -1748,15 +2116,24 @@ class Exchange {
     if (codec && link.cbor)
       message.accept = codec;
     try {
-      return encodeMessage(message, codec === "json" ? undefined : link.cbor);
+      return encodeMessage(message, this.#cborOn(link));
     }
     catch (error) {
       throw notExecuted(codes.invalidArgument, messageOf(error));
     }
   }
 
-  #receive(message, size, resolve) {
-    if (message.role === "rpc-event") {
+  #cborOn(link) {
+    return this.#settings.codec === "json" ? undefined : link.cbor;
+  }
+
+  #receive(link, message, size, resolve) {
+    if (message.role === "pull") {
+      if (this.#upload?.started === false)
+        this.#upload.send(link, message.u, this.#cborOn(link)).catch((error) => this.abort(error));
+      this.#upload?.grant(message.bytes ?? 0);
+    }
+    else if (message.role === "rpc-event") {
       this.#notify(this.#settings.onEvent, message);
     }
     else if (message.role === "rpc-item") {
@@ -1821,7 +2198,8 @@ class Exchange {
     if (onBehalfOf != null && (failure.details.command === undefined || link.state !== "active"))
       return false;
     const kind = classify(this.#request, link, failure);
-    if (kind === "never" || (kind === "ifIdempotent" && !idempotent) || this.#deliveredItems || this.#connection.closed)
+    const hasStreamed = this.#deliveredItems || this.#upload?.started;
+    if (kind === "never" || (kind === "ifIdempotent" && !idempotent) || hasStreamed || this.#connection.closed)
       return false;
 
     const now = performance.now();
@@ -1836,6 +2214,11 @@ class Exchange {
     failure.details.retry_budget = "exhausted";
     return false;
   }
+}
+
+/** Reports whether a node has rejected a request because it knows neither input streams nor, perhaps, strict mode. */
+function rejectsInputField({ code, executed, message }) {
+  return code === codes.invalidRequest && executed === "no" && /unknown command field "input"|field "refs" must be/.test(message);
 }
 
 function undecodableResult({ undecodable }) {
@@ -1881,6 +2264,105 @@ function checkCodec(codec, library) {
     throw new TypeError('codec "cbor" needs the cbor option of the Cluster');
   if (codec != null && codec !== "cbor" && codec !== "json")
     throw new TypeError(`codec must be "json" or "cbor", not "${codec}"`);
+}
+
+// src/proxies.ts
+
+// Frameworks such as Vue wrap the objects in their state in proxies. A method then gets the proxy as its `this`,
+// which has no #private fields, and whose other fields are proxies too.
+
+const original = Symbol("original");
+
+/** Lets unwrap find an object. The way there is a function, because a proxy would wrap a reference. */
+function allowProxies(object) {
+  Object.defineProperty(object, original, { value: () => object, configurable: true });
+}
+
+/** Returns the object behind any proxies, or the one that it inherits from. */
+function unwrap(object) {
+  return object[original]?.() ?? object;
+}
+
+/** Makes fields read-only, because some frameworks, such as Valtio, store their proxies in the original object. */
+function pinFields(object, ...names) {
+  for (const name of names)
+    Object.defineProperty(object, name, { writable: false });
+}
+
+// src/receiver.ts
+
+/** A queue with constant time per value, which the shift of a long array does not have. */
+class Fifo {
+  #front = []; // in reverse order
+  #back = [];
+
+  get empty() {
+    return this.#front.length === 0 && this.#back.length === 0;
+  }
+
+  push(value) {
+    this.#back.push(value);
+  }
+
+  shift() {
+    if (this.#front.length === 0) {
+      this.#front = this.#back.reverse();
+      this.#back = [];
+    }
+    return this.#front.pop();
+  }
+}
+
+/** Queues the items of a stream for one reader, and returns credit to the sender as they are consumed. */
+class ItemReceiver {
+  #window;
+  #grant;
+  #queue = new Fifo(); // bounded by the window
+  #slice = new TimeSlice();
+  #held; // the size of the item that the reader is working on
+  #ended = false;
+  #wake;
+
+  constructor(window, grant) {
+    this.#window = window;
+    this.#grant = grant;
+  }
+
+  get empty() {
+    return this.#queue.empty;
+  }
+
+  /** Adds an item, unless the sender had no credit for it. */
+  push(value, size) {
+    if (!this.#window.arrive(size))
+      return false;
+    this.#queue.push({ value, size });
+    this.#wake?.();
+    return true;
+  }
+
+  /** Ends the stream after the queued items. */
+  end() {
+    this.#ended = true;
+    this.#wake?.();
+  }
+
+  /** Waits for the next item. The previous one then counts as consumed. */
+  async take() {
+    const credit = this.#held === undefined ? undefined : this.#window.consume(this.#held);
+    if (credit)
+      this.#grant(credit);
+    if (!this.empty && this.#slice.usedUp())
+      await nextTurn();
+    while (this.empty && !this.#ended)
+      await new Promise((resolve) => { this.#wake = resolve; });
+    const entry = this.#queue.shift();
+    this.#held = entry?.size;
+    if (!entry)
+      return { done: true, value: undefined };
+    this.#window.handOver();
+    return { done: false, value: entry.value };
+  }
 }
 
 const initialWindow = { items: 64, bytes: 1 << 20 };
@@ -2002,10 +2484,15 @@ class RoundTrip {
 class StreamWindow {
   /** Set before the first item. An older node gets a fixed window, and counts no bytes. */
   adaptive = false;
-  #items = new Account(initialWindow.items);
-  #bytes = new Account(initialWindow.bytes);
+  #items;
+  #bytes;
   #roundTrip = new RoundTrip();
   #began; // when the reader got the first item after the last refill
+
+  constructor(initial) {
+    this.#items = new Account(initial.items);
+    this.#bytes = new Account(initial.bytes);
+  }
 
   /** Counts an item of size bytes, and reports whether the sender had credit for it. */
   arrive(size) {
@@ -2038,6 +2525,12 @@ class StreamWindow {
     return due || grows ? this.#refill() : undefined;
   }
 
+  /** Returns the least credit that can be sent ahead of a refill. */
+  grantByte() {
+    this.#bytes.granted++;
+    return 1;
+  }
+
   get #hasCredit() {
     return this.#items.arrived < this.#items.granted && this.#bytes.arrived < this.#bytes.granted;
   }
@@ -2068,71 +2561,59 @@ class StreamWindow {
 
 // src/stream.ts
 
-/** A queue with constant time per value, which the shift of a long array does not have. */
-class Fifo {
-  #front = []; // in reverse order
-  #back = [];
+/**
+ * Runs a streaming request, from the first call of next, and yields its items. Leaving the loop cancels the request.
+ * So do return and throw, even while next is waiting, which they would not interrupt in a plain generator.
+ */
+function streamItems(connection, request, settings) {
+  const window = new StreamWindow(initialWindow);
+  let u = "";
+  const receiver = new ItemReceiver(window, ({ items, bytes }) => connection.acknowledge(u, items, bytes));
+  let exchange;
+  let closed = false;
 
-  get empty() {
-    return this.#front.length === 0 && this.#back.length === 0;
+  function close() {
+    closed = true;
+    exchange?.abort(new Error("the stream was closed"));
   }
 
-  push(value) {
-    this.#back.push(value);
-  }
-
-  shift() {
-    if (this.#front.length === 0) {
-      this.#front = this.#back.reverse();
-      this.#back = [];
+  async function* items() {
+    const streaming = { ...request(), stream: true, window: initialWindow.items, window_bytes: initialWindow.bytes };
+    exchange = new Exchange(connection, streaming, settings, (message, size) => {
+      u = message.u;
+      if (message.window_bytes)
+        window.adaptive = true;
+      if (!receiver.push(message.item, size))
+        throw new MpregError(codes.internal, "the node exceeded the stream's window", { executed: "yes" });
+    });
+    const response = exchange.run().finally(() => receiver.end());
+    response.catch(() => { }); // it is awaited after the items, or not at all if the consumer leaves
+    try {
+      for (let step; !(step = await receiver.take()).done;) {
+        settings.signal?.throwIfAborted();
+        yield step.value;
+      }
+      if (!closed)
+        await response;
     }
-    return this.#front.pop();
-  }
-}
-
-/** Runs a streaming request and yields its items. Leaving the loop cancels the request. */
-async function* streamItems(connection, request, settings) {
-  const window = new StreamWindow();
-  const queue = new Fifo(); // bounded by the window
-  const slice = new TimeSlice();
-  let wake = () => { };
-  let ended = false;
-  const streaming = { ...request, stream: true, window: initialWindow.items, window_bytes: initialWindow.bytes };
-  const exchange = new Exchange(connection, streaming, settings, (message, size) => {
-    if (message.window_bytes)
-      window.adaptive = true;
-    if (!window.arrive(size))
-      throw new MpregError(codes.internal, "the node exceeded the stream's window", { executed: "yes" });
-    queue.push({ message, size });
-    wake();
-  });
-  const response = exchange.run().finally(() => {
-    ended = true;
-    wake();
-  });
-  response.catch(() => { }); // it is awaited after the items, or not at all if the consumer leaves
-  try {
-    for (;;) {
-      while (queue.empty && !ended)
-        await new Promise((resolve) => { wake = resolve; });
-      const entry = queue.shift();
-      if (!entry)
-        break;
-      const { message, size } = entry;
-      settings.signal?.throwIfAborted();
-      window.handOver();
-      yield message.item;
-      const grant = window.consume(size);
-      if (grant)
-        connection.acknowledge(message.u, grant.items, grant.bytes);
-      if (!queue.empty && slice.usedUp())
-        await nextTurn();
+    finally {
+      close();
     }
-    await response;
   }
-  finally {
-    exchange.abort(new Error("the stream was closed"));
-  }
+
+  const generator = items();
+  const finish = generator.return.bind(generator);
+  const raise = generator.throw.bind(generator);
+  generator.next = generator.next.bind(generator); // for a caller that has only a proxy
+  generator.return = (value) => {
+    close();
+    return finish(value);
+  };
+  generator.throw = (error) => {
+    close();
+    return raise(error);
+  };
+  return generator;
 }
 
 // src/request.ts
@@ -2157,6 +2638,7 @@ class Command {
   constructor(name, path = []) {
     this.name = name;
     this.path = path;
+    allowProxies(this);
   }
 
   /** @internal */
@@ -2171,51 +2653,51 @@ class Command {
 
   /** Refers to a part of the result, as in field("user", "ids", 0). */
   field(...steps) {
-    if (this.#each)
+    if (unwrap(this).#each)
       throw new TypeError("field() cannot follow each()");
-    return this.#reference([...this.path, ...steps]);
+    return unwrap(this).#reference([...this.path, ...steps]);
   }
 
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each() {
-    const reference = this.#reference(this.path);
+    const reference = unwrap(this).#reference(this.path);
     reference.#each = true;
     return reference;
   }
 
   /** Adds locs (labels) that the function must have. */
   at(...locs) {
-    return this.#addLocs("locs", locs);
+    return unwrap(this).#addLocs("locs", locs);
   }
 
   /** Adds locs that are preferred, but not required. */
   prefer(...locs) {
-    return this.#addLocs("prefer", locs);
+    return unwrap(this).#addLocs("prefer", locs);
   }
 
   /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
   atEach(...locs) {
     if (locs.flat().length === 0)
       throw new TypeError("atEach() needs at least one loc");
-    return this.#addLocs("at_each", locs);
+    return unwrap(this).#addLocs("at_each", locs);
   }
 
   /** Makes atEach fail unless there are at least this many shards and none is missing. */
   requireShards(count) {
-    this.#own().require_shards = count;
+    unwrap(this).#own().require_shards = count;
     return this;
   }
 
   /** Runs commands with the same key on the same node. The key may be the result of another command. */
   key(key) {
-    const wire = this.#own();
+    const wire = unwrap(this).#own();
     if (key == null)
       throw new TypeError("key() needs a string, a number or a command");
     delete wire.refs?.["/key"];
     wire.for_each = wire.for_each?.filter((pointer) => pointer !== "/key");
     if (wire.for_each?.length === 0)
       wire.for_each = undefined;
-    wire.key = this.#withReferences(key, "key") ?? undefined;
+    wire.key = unwrap(this).#withReferences(key, "key") ?? undefined;
     return this;
   }
 
@@ -2223,7 +2705,7 @@ class Command {
   optional(options = {}) {
     const { fallback, ...others } = options;
     checkOptions("optional()", others, { timeout: "number", fallback: "any" });
-    this.#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
+    unwrap(this).#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
         throw new TypeError("a fallback cannot refer to a command");
       }) };
     return this;
@@ -2267,7 +2749,7 @@ function snapshot(value, field, onReference) {
     if (part instanceof Request)
       throw unsendable("a request", path, "; pass one of its commands");
     if (part instanceof Command)
-      onReference(part, path);
+      onReference(unwrap(part), path);
     return part instanceof Command;
   };
   try {
@@ -2305,42 +2787,56 @@ class Request {
   #commands = [];
   #names = new Set();
   #returned = [];
+  #input;
 
   constructor(cluster) {
     this.#cluster = cluster;
+    allowProxies(this);
   }
 
   /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
   add(fun, ...args) {
-    return this.#add([], fun, args);
+    return unwrap(this).#add([], fun, args);
   }
 
   /** Like add, for a function that has these locs. */
   addAt(locs, fun, ...args) {
-    return this.#add(locs, fun, args);
+    return unwrap(this).#add(locs, fun, args);
   }
 
   /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
   returns(...commands) {
     for (const { name } of commands)
-      this.#returned.push(name);
+      unwrap(this).#returned.push(name);
   }
 
   async run() {
-    const { connection, settings } = this.#cluster;
-    return resultsOf(await new Exchange(connection, this.message(), settings).run());
+    const cluster = unwrap(this).#cluster;
+    return resultsOf(await new Exchange(unwrap(cluster).connection, this.message(), cluster.settings).run());
   }
 
   /** Runs the request, and yields the items of the one command whose result no other command uses. */
   stream() {
-    const { connection, settings } = this.#cluster;
-    return streamItems(connection, this.message(), settings);
+    const cluster = unwrap(this).#cluster;
+    const message = this.message();
+    return streamItems(unwrap(cluster).connection, () => message, cluster.settings);
   }
 
   /** Returns the request as the JSON protocol has it. */
   message() {
+    return unwrap(this).#message();
+  }
+
+  #message() {
     const cmds = this.#commands.slice();
-    return withRouting({ cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() }, this.#cluster.settings);
+    const message = { cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() };
+    if (this.#input) {
+      if (cmds.length > 1 || cmds[0]?.at_each || cmds[0]?.optional) {
+        throw notExecuted(codes.invalidArgument, "an input stream needs a single call; in a call graph or a fan-out, pass a list or bytes");
+      }
+      message[inputStream] = this.#input;
+    }
+    return withRouting(message, this.#cluster.settings);
   }
 
   #add(locs, fun, args) {
@@ -2351,7 +2847,13 @@ class Request {
       name = `${[...fun].slice(0, maxNamePrefix).join("")} ${n}`;
     const wire = { name, fun, refs: {}, locs: [].concat(this.#cluster.settings.at ?? [], locs) };
     const kwargs = args.at(-1) instanceof Keywords ? args.pop() : undefined;
+    const position = args.findIndex(isInput); // any other stream is rejected as a value
+    const [input] = position < 0 ? [] : args.splice(position, 1, null);
     const command = Command.create(this, wire, args, kwargs);
+    if (input) {
+      wire.input = position;
+      this.#input = input;
+    }
     this.#names.add(name);
     this.#commands.push(wire);
     return command;
@@ -2360,8 +2862,8 @@ class Request {
 
 // Older nodes reject strict mode, so only requests that need it use it.
 function needsStrict(command) {
-  const { key, prefer, at_each, require_shards, for_each, optional, refs } = command;
-  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? refs?.["/key"]) !== undefined;
+  const { key, prefer, at_each, require_shards, for_each, optional, input, refs } = command;
+  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? input ?? refs?.["/key"]) !== undefined;
 }
 
 /** Applies the settings key and prefer to the commands that have none of their own. */
@@ -2796,7 +3298,7 @@ class Connection {
     this.dialError = undefined;
     link.listener = {
       changed: () => this.#linkChanged(link),
-      message: (_, message) => this.workers?.message(link, message),
+      message: (_, message, size) => this.workers?.message(link, message, size),
     };
     const waiters = [...this.#waiters];
     this.#waiters.clear();
@@ -2847,83 +3349,159 @@ class PrintableCall {
   }
 }
 
-// src/sender.ts
+const unlimitedItems = 2 ** 50; // only bytes limit an input stream
+const waitNoticeDelay = 1000;
 
-// A generator may block the event loop after any item, which would hold back a deferred write. So its items share
-// writes only after this many have followed each other within the gap, in milliseconds.
-const burstItems = 8;
-const burstGap = 1;
-
-/** The sender's side of a stream's flow control. It holds at most the one item that is being sent. */
-class ItemSender {
+/** The items of one call's input, which come from a stream or from a plain argument. */
+class Input {
+  /** Whether the node has been asked for items. From then on, no other worker can take the call. */
+  pulled = false;
+  /** What the function got instead of an item. It fails the call even if the function ignores it. */
+  failure;
   #link;
-  #canceled;
-  #credit; // bytes is negative after an item that cost more than was left
-  #slice = new TimeSlice();
-  #burst = 0;
-  #lastWrite = -Infinity;
-  #wake;
+  #u;
+  #parameter;
+  #list;
+  #window = new StreamWindow({ items: unlimitedItems, bytes: initialWindow.bytes });
+  #receiver = new ItemReceiver(this.#window, ({ bytes }) => bytes > 0 && this.#pull(bytes));
+  #opened = false;
+  #arrived = 0;
+  #complete = false;
+  #broken; // follows the items that have arrived
+  #closed;
 
-  constructor(link, call, canceled) {
+  /** Throws an MpregError if the call's argument does not fit the parameter. */
+  constructor(link, call, parameter) {
     this.#link = link;
-    this.#canceled = canceled;
-    this.#credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
-    onAbort(canceled, () => this.#wake?.());
+    this.#u = call.u;
+    this.#parameter = parameter;
+    this.#window.adaptive = true;
+    if (call.input == null)
+      this.#list = plainItems(call.args[parameter.position], parameter);
   }
 
-  grant({ items, bytes }) {
-    this.#credit.items += items;
-    this.#credit.bytes += bytes;
-    if (this.#hasCredit)
-      this.#wake?.();
+  /** Returns the function's argument. */
+  iterable() {
+    return {
+      [Symbol.asyncIterator]: () => {
+        if (this.#opened)
+          throw new TypeError("an input stream can be read only once");
+        this.#opened = true;
+        return this.#items();
+      },
+    };
   }
 
-  /** Writes an item when there is credit and its turn has come. It throws if the call is canceled first. */
-  async send(data) {
-    if (!this.#hasCredit)
-      await this.#waitForCredit();
-    this.#canceled.throwIfAborted();
-    if (this.#link.congested)
-      await this.#writeInTurn(data);
+  /** Takes a message with the role input or input-end. */
+  receive(message, size) {
+    if (this.#complete || this.#broken || this.#closed)
+      return;
+    if (message.role === "input-end") {
+      if (message.items !== this.#arrived)
+        return this.#break(codes.invalidRequest, `the input stream ended after ${this.#arrived} of ${message.items} items`);
+      this.#complete = true;
+      return this.#receiver.end();
+    }
+    const item = this.#parameter.bytes ? toBytes(message.item) : (message.item ?? null);
+    if (message.undecodable)
+      this.#rejectItem(`cannot be decoded: ${message.undecodable}`);
+    else if (item === undefined)
+      this.#rejectItem("is not a byte string");
+    else if (this.pulled && this.#receiver.push(item, size + inputOverhead))
+      this.#arrived++;
     else
-      this.#write(data);
-    if (this.#slice.usedUp())
-      await nextTurn();
-    this.#canceled.throwIfAborted();
+      this.#break(codes.invalidRequest, "the node exceeded the input stream's credit");
   }
 
-  get #hasCredit() {
-    return this.#credit.items > 0 && this.#credit.bytes > 0;
+  /** Makes any further read throw the reason. */
+  close(reason) {
+    this.#closed ??= { reason };
+    this.#receiver.end();
   }
 
-  #waitForCredit() {
-    const woken = new Deferred();
-    this.#wake = woken.resolve;
-    return woken.promise;
+  async *#items() {
+    const list = this.#list?.values();
+    for (;;) {
+      const step = this.#closed ? undefined : (list?.next() ?? (await this.#take()));
+      if (this.#closed)
+        throw this.#fail(this.#closed.reason);
+      if (!step || step.done)
+        break;
+      yield step.value;
+    }
+    if (this.#broken)
+      throw this.#fail(this.#broken);
   }
 
-  async #writeInTurn(data) {
-    const done = new Deferred();
-    const withdraw = this.#link.inTurn(() => {
-      this.#write(data);
-      done.resolve();
+  async #take() {
+    if (!this.pulled)
+      this.#pull(initialWindow.bytes);
+    if (!this.#receiver.empty)
+      return this.#receiver.take();
+    // The node times out a stalled HTTP upload only while it knows that the function waits. Any credit ends that state.
+    let announced = false;
+    const cancelNotice = after(waitNoticeDelay, () => {
+      announced = true;
+      this.#pull(0);
     });
-    const unsubscribe = onAbort(this.#canceled, () => {
-      withdraw();
-      done.resolve();
-    });
-    await done.promise;
-    unsubscribe();
+    const step = await this.#receiver.take();
+    cancelNotice();
+    if (announced && !step.done)
+      this.#pull(this.#window.grantByte());
+    return step;
   }
 
-  #write(data) {
-    const now = performance.now();
-    this.#burst = now - this.#lastWrite < burstGap ? this.#burst + 1 : 0;
-    this.#lastWrite = now;
-    this.#credit.items--;
-    this.#credit.bytes -= payloadSize(data);
-    this.#link.send(data, this.#burst >= burstItems);
+  #pull(bytes) {
+    this.pulled = true;
+    if (!this.#complete && !this.#broken)
+      this.#link.send(JSON.stringify({ role: "pull", u: this.#u, bytes }));
   }
+
+  #fail(error) {
+    this.failure ??= { error };
+    return error;
+  }
+
+  #rejectItem(problem) {
+    const details = { argument: this.#parameter.position, item: this.#arrived };
+    this.#break(codes.invalidArgument, `item ${this.#arrived} of the input stream ${problem}`, details);
+  }
+
+  #break(code, message, details) {
+    this.#broken = new MpregError(code, message, details);
+    this.#receiver.end();
+  }
+}
+
+/** Returns the items of an argument that stands for a whole stream. */
+function plainItems(value, { position, bytes }) {
+  if (value === null)
+    return [];
+  if (bytes) {
+    const chunks = (Array.isArray(value) ? value : [value]).map(toBytes);
+    if (!chunks.includes(undefined))
+      return chunks;
+  }
+  else if (isList(value)) {
+    return Array.from(value);
+  }
+  throw notExecuted(codes.invalidArgument, `argument ${position} must be a stream, ${bytes ? "a byte string or a list of those" : "or a list"}`);
+}
+
+function isList(value) {
+  const isNumbers = ArrayBuffer.isView(value) && typeName(value) !== "Uint8Array";
+  return Array.isArray(value) || value instanceof Set || isNumbers;
+}
+
+/** Returns the bytes of a byte string in any of its forms, or undefined. */
+function toBytes(value) {
+  if (value instanceof Uint8Array)
+    return value;
+  if (typeof value === "string")
+    return fromBase64(value);
+  const { type, data } = (value ?? {});
+  const isBufferJSON = type === "Buffer" && Array.isArray(data) && data.every((n) => Number.isInteger(n) && n >= 0 && n <= 255);
+  return isBufferJSON ? Uint8Array.from(data) : undefined;
 }
 
 // src/invocation.ts
@@ -2996,14 +3574,33 @@ class Invocation {
   #call;
   #canceled = new AbortController();
   #sender; // if the caller wants a stream
+  #input;
   #yielded = 0;
 
-  constructor(session, registration, call) {
+  /** Starts a call, or declines it if its arguments do not fit the function's input. */
+  static start(session, registration, call) {
+    let input;
+    try {
+      // A function with the same name and locs may just have replaced the one that the node chose.
+      if (call.input != null && call.input !== registration.input?.position)
+        throw new Error(`argument ${call.input} cannot be a stream`);
+      input = registration.input && new Input(session.link, call, registration.input);
+    }
+    catch (error) {
+      return decline(session.link, call.u, codes.invalidArgument, messageOf(error));
+    }
+    new Invocation(session, registration, call, input);
+  }
+
+  constructor(session, registration, call, input) {
     this.#session = session;
     this.#registration = registration;
     this.#call = call;
-    if (call.stream)
-      this.#sender = new ItemSender(session.link, call, this.#canceled.signal);
+    this.#input = input;
+    if (call.stream) {
+      const credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
+      this.#sender = new ItemSender(session.link, credit, this.#canceled.signal);
+    }
     session.link.hold();
     session.calls.set(call.u, this);
     registration.worker.calls.add(this);
@@ -3019,6 +3616,11 @@ class Invocation {
 
   cancel() {
     this.#canceled.abort();
+    this.#input?.close(this.#canceled.signal.reason);
+  }
+
+  receiveInput(message, size) {
+    this.#input?.receive(message, size);
   }
 
   acknowledge(grant) {
@@ -3031,11 +3633,15 @@ class Invocation {
     const { signal } = this.#canceled;
     if (!signal.aborted && (slots.tryAcquire() || (await slots.wait(signal)))) {
       try {
-        link.send(this.#encode(await this.#execute()));
+        const response = await this.#execute();
+        if (this.#input?.failure)
+          throw this.#input.failure.error;
+        link.send(this.#encode(response));
       }
       catch (error) {
         link.send(this.#encodeFailure(error));
       }
+      this.#input?.close(new MpregError(codes.canceled, "the input stream cannot be read after its call has ended"));
       slots.release();
     }
     else if (signal.aborted) {
@@ -3051,22 +3657,45 @@ class Invocation {
 
   /** Runs the function, and returns the fields of its final response. */
   async #execute() {
-    const { run, worker } = this.#registration;
-    const { u, args, kwargs } = this.#call;
-    const nested = { onBehalfOf: u, [parentLink]: this.#session.link };
+    const { run, worker, input } = this.#registration;
+    const { u, kwargs } = this.#call;
+    const args = [...this.#call.args];
+    if (input)
+      args[input.position] = this.#input?.iterable();
+    if (Object.keys(kwargs).length > 0)
+      args.push(kwargs);
+    const nested = { onBehalfOf: u, [parentLink]: () => this.#session.link };
     const context = Object.assign(new PrintableCall(), this.#call, { signal: this.#canceled.signal, cluster: worker.cluster.with(nested) });
-    const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...args, kwargs] : args);
+    const result = await run.apply(context, args);
     if (isStream(result))
       return this.#consume(result);
     context.signal.throwIfAborted(); // nobody needs the result
     return { answer: result ?? null };
   }
 
-  /** Sends the items of a generator as a stream or as one list. Leaving the loop also ends the generator. */
-  async #consume(items) {
+  /** Sends the items of a stream and closes it. A cancellation closes it at once, because no further item may come. */
+  async #consume(stream) {
+    const source = new Source(stream);
+    const close = () => source.close().catch((error) => this.#log(error));
+    const { signal } = this.#canceled;
+    let closing;
+    const unsubscribe = onAbort(signal, () => { closing = close(); });
+    try {
+      signal.throwIfAborted();
+      return await this.#sendItems(source);
+    }
+    finally {
+      unsubscribe();
+      await (closing ?? close());
+    }
+  }
+
+  /** Sends items as a stream or as one list. */
+  async #sendItems(source) {
     const { signal } = this.#canceled;
     const collected = [];
-    for await (const item of items) {
+    for (let step; !(step = await source.next()).done;) {
+      const item = step.value;
       if (++this.#yielded % itemsPerTurn === 0)
         await nextTurn();
       signal.throwIfAborted();
@@ -3077,6 +3706,7 @@ class Invocation {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
       }
     }
+    signal.throwIfAborted();
     return this.#call.stream ? { items: this.#yielded } : { answer: collected };
   }
 
@@ -3097,12 +3727,9 @@ class Invocation {
 
   #encodeFailure(thrown) {
     const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
-    const declined = thrown instanceof Busy && this.#yielded === 0;
-    const { signal } = this.#canceled;
-    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || thrown?.name === "AbortError");
-    if (!declined && !causedByCancellation && code < firstApplicationCode) {
-      this.#registration.worker.cluster.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
-    }
+    const declined = thrown instanceof Busy && this.#yielded === 0 && !this.#input?.pulled;
+    if (!declined && code < firstApplicationCode)
+      this.#log(thrown);
     const executed = declined ? "no" : undefined;
     const message = messageOf(thrown);
     try {
@@ -3112,6 +3739,14 @@ class Invocation {
     catch {
       return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
     }
+  }
+
+  /** Logs an exception of the function, unless the cancellation explains it. */
+  #log(thrown) {
+    const { signal } = this.#canceled;
+    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || thrown?.name === "AbortError");
+    if (!causedByCancellation)
+      this.#registration.worker.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
   }
 }
 
@@ -3276,7 +3911,7 @@ class Registry {
     this.#announce();
   }
 
-  message(link, message) {
+  message(link, message, size) {
     const session = this.#sessions.get(link);
     if (!session)
       return;
@@ -3287,6 +3922,9 @@ class Registry {
         return session.calls.get(message.u)?.cancel();
       case "ack":
         return session.calls.get(message.u)?.acknowledge({ items: message.n ?? 0, bytes: message.bytes ?? 0 });
+      case "input":
+      case "input-end":
+        return session.calls.get(message.u)?.receiveInput(message, size);
       case "draining":
         if (session.state === "serving")
           session.state = "draining";
@@ -3450,7 +4088,7 @@ class Registry {
     else if (!registration)
       decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
     else
-      new Invocation(session, registration, call);
+      Invocation.start(session, registration, call);
   }
 }
 
@@ -3529,10 +4167,13 @@ function isPlain(value, depth = 0) {
   }
   if (Object.getPrototypeOf(value) !== Object.prototype)
     return false;
-  for (const key in value)
+  let empty = true;
+  for (const key in value) {
     if (!isPlain(value[key], depth + 1))
       return false;
-  return true;
+    empty = false;
+  }
+  return !empty || !hasHiddenContents(value);
 }
 function normalize(original, path, how = {}) {
   const value = applyToJSON(original, path);
@@ -3564,11 +4205,43 @@ function normalize(original, path, how = {}) {
     return new Set(normalizeList([...value], path, how));
   if (type === "Map")
     return normalizeMap(value, path, how);
-  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0))
-    throw unsendable(\`a value of type \${type}\`, path);
   if (isRawJSON(value))
     return /^-?\\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
+  checkObject(value, type, path);
   return normalizeObject(value, path, how);
+}
+function checkObject(object, type, path) {
+  if (isStream(object) || isBlob(object)) {
+    throw unsendable(isBlob(object) ? "a Blob or File" : "a stream or iterator", path, "; a call can stream only one, as a positional argument");
+  }
+  if (typeof object.then === "function")
+    throw unsendable("a value of type Promise", path);
+  if (isBuiltIn(object, type))
+    throw unsendable(\`a value of type \${type}\`, path);
+  if (Object.keys(object).length > 0)
+    return;
+  if (type !== "Object")
+    throw unsendable(\`a value of type \${type}\`, path);
+  if (hasHiddenContents(object))
+    throw unsendable("an object whose contents are not its own properties", path, "; give it a toJSON method");
+}
+function isBuiltIn(object, type) {
+  if (type === "Object")
+    return "BYTES_PER_ELEMENT" in object;
+  if (/^(Error|RegExp|Blob|File|Weak\\w+)$/.test(type))
+    return true;
+  const Class = globalThis[type];
+  return typeof Class === "function" && object instanceof Class && type !== "EventTarget";
+}
+function hasHiddenContents(object) {
+  if (Symbol.iterator in object || Symbol.asyncIterator in object)
+    return true;
+  for (let parent = Object.getPrototypeOf(object); parent && Object.getPrototypeOf(parent); parent = Object.getPrototypeOf(parent)) {
+    const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
+    if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function")))
+      return true;
+  }
+  return false;
 }
 function applyToJSON(value, path) {
   if (typeof value !== "object" && typeof value !== "bigint")
@@ -3591,10 +4264,18 @@ function isRawJSON(value) {
 function isStream(value) {
   if (typeof value !== "object" || value === null)
     return false;
-  const { next, pipe, toJSON } = value;
+  const { next, getReader, pipe, on, toJSON } = value;
+  if (typeof getReader === "function")
+    return true;
   if (typeof next === "function")
     return Symbol.asyncIterator in value || Symbol.iterator in value;
-  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
+  if (!(Symbol.asyncIterator in value))
+    return false;
+  return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
+}
+function isBlob(value) {
+  const { stream, arrayBuffer } = value;
+  return typeof stream === "function" && typeof arrayBuffer === "function" && "size" in value;
 }
 function normalizeAt(step, value, path, how) {
   path.push(step);
@@ -3623,6 +4304,8 @@ function normalizeMap(map, path, how) {
     const step = typeof key === "string" ? key : result.size;
     result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
   }
+  if (result.size < map.size)
+    throw unsendable("a Map with keys that are equal once they are converted", path);
   return objectIfPossible(result);
 }
 function objectIfPossible(map) {
@@ -3666,6 +4349,7 @@ class PrintableCall {
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
 // It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
+// A call with an input stream also has a port, on which the thread asks for one item at a time.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
   ${valuesProgram}
   globalThis[Symbol.for("mpreg.thread")] = true;
@@ -3677,7 +4361,34 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     return { unencodable: String(e?.message ?? e) };
   }
   }
-  async function handle({ call, args, next }) {
+  function inputFrom(port) {
+  let opened = false;
+  let settle;
+  let ended = false;
+  const tooLate = { failure: { message: "the input stream cannot be read after its call has ended" } };
+  port.onmessage = ({ data }) => settle(data);
+  port.addEventListener("close", () => {
+    ended = true;
+    settle?.(tooLate);
+  });
+  async function* read() {
+    for (;;) {
+    port.postMessage(null);
+    const { done, value, failure } = ended ? tooLate : await new Promise((resolve) => { settle = resolve; });
+    if (failure) throw Object.assign(new Error(failure.message), failure);
+    if (done) return;
+    yield value;
+    }
+  }
+  return {
+    [Symbol.asyncIterator]() {
+    if (opened) throw new TypeError("an input stream can be read only once");
+    opened = true;
+    return read();
+    },
+  };
+  }
+  async function handle({ call, args, next, port }) {
   if (next) {
     const { done, value } = await items.next();
     return done ? {} : encode("item", value);
@@ -3685,6 +4396,7 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
   const run = (await import(workerData.module))[workerData.name];
   if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
   if (!call) return {};
+  if (port) args[workerData.input] = inputFrom(port);
   const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
   if (!isStream(result)) return encode("answer", result);
   items = (async function* () { yield* result; })();
@@ -3715,11 +4427,13 @@ class ThreadPool {
   #workerData;
   #idle = new Set();
   #ended = new WeakSet();
+  #inputs = new WeakMap();
   #closed = new AbortController();
 
-  constructor(module, name) {
+  /** input is the position of the parameter that takes a stream. */
+  constructor(module, name, input) {
     const call = this.#call.bind(this);
-    this.#workerData = { module, name };
+    this.#workerData = { module, name, input };
     this.run = function (...args) {
       return call(this, args);
     };
@@ -3744,26 +4458,46 @@ class ThreadPool {
 
   async #call({ signal, ...context }, args) {
     const thread = await this.#acquire();
-    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
+    const position = this.#workerData.input;
+    const [input] = position === undefined ? [] : args.splice(position, 1, null);
+    const port = input ? this.#serveInput(thread, input) : undefined;
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args, port }, signal);
     if (stream)
       return this.#items(thread, signal);
     this.#release(thread);
     return answer;
   }
 
-  async *#items(thread, signal) {
-    for (let reply; "item" in (reply = await this.#ask(thread, { next: true }, signal));) {
-      let abandoned = true;
-      try {
-        yield reply.item;
-        abandoned = false;
-      }
-      finally {
-        if (abandoned)
+  /** This is no generator, because the return method of one that has not started would leave the thread behind. */
+  #items(thread, signal) {
+    let paused = true; // at a yield; otherwise #ask is responsible for the thread
+    const items = {
+      [Symbol.asyncIterator]: () => items,
+      next: async () => {
+        paused = false;
+        const reply = await this.#ask(thread, { next: true }, signal);
+        paused = "item" in reply;
+        if (!paused)
+          this.#release(thread);
+        return { done: !paused, value: reply.item };
+      },
+      return: async () => {
+        if (paused)
           await thread.terminate();
-      }
-    }
-    this.#release(thread);
+        return { done: true, value: undefined };
+      },
+    };
+    return items;
+  }
+
+  /** Returns the port on which a thread reads a call's input, until the thread is released or ends. */
+  #serveInput(thread, input) {
+    const { port1, port2 } = new MessageChannel();
+    const items = input[Symbol.asyncIterator]();
+    const failed = (error) => ({ failure: { message: messageOf(error), code: error.code, details: error.details } });
+    port1.onmessage = () => void items.next().catch(failed).then((reply) => port1.postMessage(reply));
+    this.#inputs.set(thread, port1);
+    return port2;
   }
 
   /**
@@ -3780,7 +4514,7 @@ class ThreadPool {
       signal.throwIfAborted();
       if (this.#ended.has(thread))
         throw new Error("the thread has ended");
-      thread.postMessage(message);
+      thread.postMessage(message, message.port ? [message.port] : []);
       reply = await outcome.promise;
     }
     catch (error) {
@@ -3812,11 +4546,13 @@ class ThreadPool {
     const discard = () => {
       this.#ended.add(thread);
       this.#idle.delete(thread);
+      this.#inputs.get(thread)?.close();
     };
     return thread.on("error", discard).on("exit", discard);
   }
 
   #release(thread) {
+    this.#inputs.get(thread)?.close();
     if (this.#closed.signal.aborted)
       void thread.terminate();
     else if (!this.#ended.has(thread))
@@ -3826,7 +4562,7 @@ class ThreadPool {
 
 const offerTypes = {
   run: "function", module: "string or object", locs: "array", idempotent: "boolean", maxConcurrent: "number",
-  doc: "string", schema: "object", signature: "string", codec: "string",
+  doc: "string", schema: "object", signature: "string", codec: "string", input: "object",
 };
 
 /** The functions of one call of Cluster.offer. */
@@ -3838,6 +4574,8 @@ class Worker {
   ready;
   /** @internal */
   cluster;
+  /** @internal */
+  connection;
   /** @internal */
   clusterId;
   /** @internal */
@@ -3853,11 +4591,14 @@ class Worker {
   /** @internal */
   constructor(cluster, functions, clusterId) {
     this.cluster = cluster;
+    this.connection = unwrap(cluster).connection;
     this.clusterId = clusterId;
     this.registrations = Object.entries(functions).flatMap(([name, offers]) => [offers].flat().map((offer) => this.#registration(name, typeof offer === "function" ? { run: offer } : offer)));
+    allowProxies(this);
+    pinFields(this, "cluster", "connection", "registrations", "calls");
     this.ready = this.#ready.promise;
     this.ready.catch(() => { }); // a program need not await it, because failures are logged
-    this.#registry = Registry.of(cluster.connection);
+    this.#registry = Registry.of(this.connection);
     const pools = this.registrations.flatMap(({ threads }) => threads ?? []);
     if (pools.length > 0)
       this.state = "loading";
@@ -3871,8 +4612,9 @@ class Worker {
    * Fan-outs report a shard that no other worker provides as missing, unless retire is set.
    */
   async stop(options) {
-    await this.leave(Boolean(options?.retire));
-    await Promise.all(Array.from(this.calls, (call) => call.finished));
+    const worker = unwrap(this);
+    await worker.leave(Boolean(options?.retire));
+    await Promise.all(Array.from(worker.calls, (call) => call.finished));
   }
 
   /**
@@ -3921,7 +4663,7 @@ class Worker {
     catch (error) {
       if (this.state !== "loading")
         return;
-      this.cluster.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
+      this.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
       this.fail(error);
       await this.leave();
     }
@@ -3938,8 +4680,9 @@ class Worker {
   #registration(name, offer) {
     checkOptions(`function "${name}"`, offer, offerTypes);
     const { module, idempotent, doc, schema, signature, codec } = offer;
-    checkCodec(codec, this.cluster.connection.config.cbor);
-    const threads = module && !offer.run ? new ThreadPool(String(module), name) : undefined;
+    checkCodec(codec, this.connection.config.cbor);
+    const input = offer.input && inputParameter(name, offer.input);
+    const threads = module && !offer.run ? new ThreadPool(String(module), name, input?.position) : undefined;
     if (threads && !nodeProcess)
       throw new TypeError(`the option module of function "${name}" needs Node.js`);
     const run = offer.run ?? threads?.run;
@@ -3947,11 +4690,19 @@ class Worker {
       throw new TypeError(`function "${name}" needs the option run or module`);
     const locs = [...new Set(offer.locs)];
     const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
-    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, accept: codec === "cbor" ? codec : undefined };
+    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, input, accept: codec === "cbor" ? codec : undefined };
     encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
     const identity = JSON.stringify([name, ...[...locs].sort()]);
-    return { worker: this, name, locs, identity, run, slots: new Slots(limit), threads, wire };
+    return { worker: this, name, locs, identity, run, input, slots: new Slots(limit), threads, wire };
   }
+}
+
+function inputParameter(name, input) {
+  checkOptions(`function "${name}" input`, input, { position: "number", bytes: "boolean" });
+  const { position, bytes } = input;
+  if (!Number.isInteger(position) || position < 0)
+    throw new TypeError(`the input of function "${name}" needs a position, counted from 0`);
+  return { position, bytes: bytes || undefined };
 }
 
 // src/cluster.ts
@@ -3964,7 +4715,7 @@ class Worker {
  *     cluster.close();
  */
 class Cluster {
-  // These fields are not #private, because views inherit them.
+  // These fields are not #private, because views inherit them. Read the connection through unwrap.
   /** @internal */
   connection;
   /** The options of this view's calls. */
@@ -3981,18 +4732,20 @@ class Cluster {
    */
   constructor(urls, options = {}) {
     this.connection = new Connection(new Config(urls, options));
+    allowProxies(this);
+    pinFields(this, "connection");
   }
 
   /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
   with(options) {
     checkOptions("call", options, callOptionTypes);
-    checkCodec(options?.codec, this.connection.config.cbor);
-    const view = Object.create(this);
-    view.settings = { ...this.settings, ...options };
-    return view;
+    checkCodec(options?.codec, unwrap(this).connection.config.cbor);
+    // An assignment would go to the set trap of an inherited proxy.
+    const settings = { value: { ...this.settings, ...options }, writable: true, enumerable: true, configurable: true };
+    return Object.defineProperty(Object.create(this), "settings", settings);
   }
 
-  /** Calls a function and returns its result. */
+  /** Calls a function and returns its result. One argument may be an iterator, a stream or a Blob, which is streamed. */
   async call(fun, ...args) {
     const request = this.request();
     const { name } = request.add(fun, ...args);
@@ -4000,10 +4753,13 @@ class Cluster {
   }
 
   /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
-  async *stream(fun, ...args) {
-    const request = this.request();
-    request.add(fun, ...args);
-    yield* request.stream();
+  stream(fun, ...args) {
+    const message = () => {
+      const request = this.request();
+      request.add(fun, ...args);
+      return request.message();
+    };
+    return streamItems(unwrap(this).connection, message, this.settings);
   }
 
   /** Returns an empty call graph. */
@@ -4013,7 +4769,7 @@ class Cluster {
 
   /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
   async execute(message, onItem) {
-    const exchange = new Exchange(this.connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
+    const exchange = new Exchange(unwrap(this).connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
     return (await exchange.run()).r ?? {};
   }
 
@@ -4025,7 +4781,7 @@ class Cluster {
 
   /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
   close() {
-    this.connection.close();
+    unwrap(this).connection.close();
   }
 
   /**

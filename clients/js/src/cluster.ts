@@ -3,7 +3,9 @@ import { Connection } from "./connection.js";
 import { Exchange, parentLink } from "./exchange.js";
 import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
 import { customInspect, maskValues } from "./printing.js";
+import { allowProxies, pinFields, unwrap } from "./proxies.js";
 import { Request, withRouting } from "./request.js";
+import { streamItems } from "./stream.js";
 import { clientMark } from "./values.js";
 import { Worker } from "./worker.js";
 import type { URLs } from "./config.js";
@@ -20,7 +22,7 @@ import type { Offers } from "./worker.js";
  *     cluster.close();
  */
 export class Cluster {
-  // These fields are not #private, because views inherit them.
+  // These fields are not #private, because views inherit them. Read the connection through unwrap.
   /** @internal */
   readonly connection: Connection;
   /** The options of this view's calls. */
@@ -37,18 +39,20 @@ export class Cluster {
    */
   constructor(urls?: URLs, options: ClusterOptions = {}) {
     this.connection = new Connection(new Config(urls, options));
+    allowProxies(this);
+    pinFields(this, "connection");
   }
 
   /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
   with(options: CallOptions): this {
     checkOptions("call", options, callOptionTypes);
-    checkCodec(options?.codec, this.connection.config.cbor);
-    const view = Object.create(this) as this;
-    view.settings = { ...this.settings, ...options };
-    return view;
+    checkCodec(options?.codec, unwrap(this).connection.config.cbor);
+    // An assignment would go to the set trap of an inherited proxy.
+    const settings = { value: { ...this.settings, ...options }, writable: true, enumerable: true, configurable: true };
+    return Object.defineProperty(Object.create(this) as this, "settings", settings);
   }
 
-  /** Calls a function and returns its result. */
+  /** Calls a function and returns its result. One argument may be an iterator, a stream or a Blob, which is streamed. */
   async call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T> {
     const request = this.request();
     const { name } = request.add(fun, ...args);
@@ -56,10 +60,13 @@ export class Cluster {
   }
 
   /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
-  async *stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void> {
-    const request = this.request();
-    request.add(fun, ...args);
-    yield* request.stream<T>();
+  stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void> {
+    const message = () => {
+      const request = this.request();
+      request.add(fun, ...args);
+      return request.message();
+    };
+    return streamItems(unwrap(this).connection, message, this.settings) as AsyncGenerator<T, void>;
   }
 
   /** Returns an empty call graph. */
@@ -69,7 +76,7 @@ export class Cluster {
 
   /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
   async execute(message: WireRequest, onItem?: (message: Untyped) => void): Promise<Record<string, Untyped>> {
-    const exchange = new Exchange(this.connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
+    const exchange = new Exchange(unwrap(this).connection, withRouting(message, this.settings), this.settings, (item) => onItem?.(item));
     return (await exchange.run()).r ?? {};
   }
 
@@ -81,7 +88,7 @@ export class Cluster {
 
   /** Closes the connection of this client and all its views. Pending calls fail, and workers stop at once. */
   close(): void {
-    this.connection.close();
+    unwrap(this).connection.close();
   }
 
   /**

@@ -139,7 +139,7 @@ export class Connection {
     this.dialError = undefined;
     link.listener = {
       changed: () => this.#linkChanged(link),
-      message: (_, message) => this.workers?.message(link, message),
+      message: (_, message, size) => this.workers?.message(link, message, size),
     };
     const waiters = [...this.#waiters];
     this.#waiters.clear();

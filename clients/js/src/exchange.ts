@@ -3,17 +3,22 @@ import { after, backoff, Deferred, onAbort } from "./events.js";
 import { lostResponse } from "./link.js";
 import { encodeMessage } from "./messages.js";
 import { Attempts, classify, notStarted } from "./retry.js";
+import { inputStream, Upload } from "./upload.js";
+import type { CborLibrary } from "./cbor.js";
 import type { Connection } from "./connection.js";
 import type { Cancel } from "./events.js";
 import type { Link, Receiver } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { CallOptions, ProgressEvent } from "./options.js";
-import type { Fields, Incoming, WireRequest } from "./protocol.js";
+import type { Fields, Incoming, WireError, WireRequest } from "./protocol.js";
+import type { Stream } from "./values.js";
 
 /** The setting that ties a nested call to the link of its parent, because call IDs are valid only there. */
 export const parentLink = Symbol("parentLink");
 
-export type Settings = CallOptions & { [parentLink]?: Link };
+export type Settings = CallOptions & { [parentLink]?: () => Link }; // a proxy of the settings would wrap the link itself
+
+export type Outgoing = WireRequest & { [inputStream]?: Stream | Blob };
 
 const outageGrace = 3000; // how long calls wait for a node after a link is lost, which covers a restart
 const minAttempts = 3;
@@ -25,6 +30,7 @@ export class Exchange {
   readonly #request: WireRequest;
   readonly #settings: Settings;
   readonly #onItem?: Receiver;
+  readonly #upload?: Upload;
   readonly #attempts = new Attempts();
   readonly #deadline: number;
   #traceparent?: string;
@@ -36,11 +42,12 @@ export class Exchange {
   #aborted?: { reason: unknown };
   #interrupt?: (reason: unknown) => void;
 
-  constructor(connection: Connection, request: WireRequest, settings: Settings, onItem?: Receiver) {
+  constructor(connection: Connection, request: Outgoing, settings: Settings, onItem?: Receiver) {
     this.#connection = connection;
     this.#request = request;
     this.#settings = settings;
     this.#onItem = onItem;
+    if (request[inputStream]) this.#upload = new Upload(request[inputStream]);
     const timeout = settings.timeout ?? (request.timeout_ms || Infinity);
     this.#deadline = timeout < Infinity ? performance.now() + timeout : Infinity;
   }
@@ -48,13 +55,13 @@ export class Exchange {
   /** Returns the successful response, or throws. */
   async run(): Promise<Incoming> {
     const { signal, traceparent, onLeftOut, onBehalfOf } = this.#settings;
-    const parent = onBehalfOf == null ? undefined : this.#settings[parentLink];
-    signal?.throwIfAborted();
-    this.#traceparent = typeof traceparent === "function" ? traceparent() : traceparent;
-    this.#connection.retryBudget.deposit();
+    const parent = onBehalfOf == null ? undefined : this.#settings[parentLink]?.();
     const unsubscribe = signal && onAbort(signal, () => this.abort(signal.reason));
-    if (this.#deadline < Infinity) this.#cancelTimer = after(this.#deadline - performance.now(), () => this.#expire());
     try {
+      signal?.throwIfAborted();
+      this.#traceparent = typeof traceparent === "function" ? traceparent() : traceparent;
+      this.#connection.retryBudget.deposit();
+      if (this.#deadline < Infinity) this.#cancelTimer = after(this.#deadline - performance.now(), () => this.#expire());
       for (;;) {
         const link = parent ?? this.#connection.current() ?? (await this.#waitForLink());
         const verification = parent ? undefined : link.verify(); // a nested call has no other link to go to
@@ -68,7 +75,7 @@ export class Exchange {
         const tokenGeneration = link.credentials?.generation;
         const response = await this.#attempt(link);
         if (response.error) {
-          await this.#prepareRetry(link, fromWire(response.error), tokenGeneration);
+          await this.#prepareRetry(link, this.#failureOf(response.error), tokenGeneration);
           continue;
         }
         if (response.undecodable) throw undecodableResult(response);
@@ -80,6 +87,7 @@ export class Exchange {
     } finally {
       unsubscribe?.();
       this.#cancelTimer?.();
+      this.#upload?.close(this.#connection.config.log);
     }
   }
 
@@ -108,7 +116,17 @@ export class Exchange {
 
   #timeoutError(): MpregError {
     const reason = this.#inFlight ? "the node did not respond" : (this.#connection.dialError?.message ?? "the request was not sent");
-    return new MpregError(codes.deadlineExceeded, `deadline exceeded: ${reason}`, { executed: this.#inFlight ? "maybe" : "no" });
+    const executed = this.#upload?.started ? "yes" : this.#inFlight ? "maybe" : "no";
+    return new MpregError(codes.deadlineExceeded, `deadline exceeded: ${reason}`, { executed });
+  }
+
+  #failureOf(error: WireError): MpregError {
+    const failure = fromWire(error);
+    if (this.#upload?.started) failure.details.executed = "yes";
+    if (this.#upload && rejectsInputField(failure)) {
+      return new MpregError(codes.invalidArgument, "the node is too old for input streams; upgrade it, or pass a list or bytes", failure.details);
+    }
+    return failure;
   }
 
   #waitForLink(): Promise<Link> {
@@ -151,7 +169,7 @@ export class Exchange {
     const data = this.#encode(u, link);
     if (link.writable) {
       this.#inFlight = true;
-      link.request(u, data, (message, size) => this.#receive(message, size, resolve));
+      link.request(u, data, (message, size) => this.#receive(link, message, size, resolve));
     } else {
       resolve(lostResponse(u, link.reason || "the connection was lost", "no"));
     }
@@ -178,14 +196,21 @@ export class Exchange {
     if (this.#traceparent) message.traceparent = this.#traceparent;
     if (codec && link.cbor) message.accept = codec;
     try {
-      return encodeMessage(message, codec === "json" ? undefined : link.cbor);
+      return encodeMessage(message, this.#cborOn(link));
     } catch (error) {
       throw notExecuted(codes.invalidArgument, messageOf(error));
     }
   }
 
-  #receive(message: Incoming, size: number, resolve: (response: Incoming) => void): void {
-    if (message.role === "rpc-event") {
+  #cborOn(link: Link): CborLibrary | undefined {
+    return this.#settings.codec === "json" ? undefined : link.cbor;
+  }
+
+  #receive(link: Link, message: Incoming, size: number, resolve: (response: Incoming) => void): void {
+    if (message.role === "pull") {
+      if (this.#upload?.started === false) this.#upload.send(link, message.u, this.#cborOn(link)).catch((error) => this.abort(error));
+      this.#upload?.grant(message.bytes ?? 0);
+    } else if (message.role === "rpc-event") {
       this.#notify(this.#settings.onEvent, message as Incoming & ProgressEvent);
     } else if (message.role === "rpc-item") {
       this.#deliveredItems = true;
@@ -241,7 +266,8 @@ export class Exchange {
     // A nested call has no other link to go to, and its failure must not take the worker off this one.
     if (onBehalfOf != null && (failure.details.command === undefined || link.state !== "active")) return false;
     const kind = classify(this.#request, link, failure);
-    if (kind === "never" || (kind === "ifIdempotent" && !idempotent) || this.#deliveredItems || this.#connection.closed) return false;
+    const hasStreamed = this.#deliveredItems || this.#upload?.started;
+    if (kind === "never" || (kind === "ifIdempotent" && !idempotent) || hasStreamed || this.#connection.closed) return false;
 
     const now = performance.now();
     const exhausted = this.#attempts.count + 1 >= Math.max(minAttempts, link.target.urls.length + 1);
@@ -252,6 +278,11 @@ export class Exchange {
     failure.details.retry_budget = "exhausted";
     return false;
   }
+}
+
+/** Reports whether a node has rejected a request because it knows neither input streams nor, perhaps, strict mode. */
+function rejectsInputField({ code, executed, message }: MpregError): boolean {
+  return code === codes.invalidRequest && executed === "no" && /unknown command field "input"|field "refs" must be/.test(message);
 }
 
 function undecodableResult({ undecodable }: Incoming): MpregError {

@@ -1,15 +1,18 @@
 import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.js";
 import { nextTurn, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
+import { Input } from "./input.js";
 import { encodeMessage } from "./messages.js";
 import { PrintableCall } from "./printing.js";
 import { ItemSender } from "./sender.js";
+import { Source } from "./source.js";
 import { isStream, normalize } from "./values.js";
 import type { Settings } from "./exchange.js";
 import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
-import type { Fields, WireCall } from "./protocol.js";
+import type { Fields, Incoming, WireCall } from "./protocol.js";
 import type { Session } from "./registry.js";
+import type { Stream } from "./values.js";
 import type { Amount } from "./window.js";
 import type { CallContext, Registration } from "./worker.js";
 
@@ -76,13 +79,31 @@ export class Invocation {
   readonly #call: WireCall;
   readonly #canceled = new AbortController();
   readonly #sender?: ItemSender; // if the caller wants a stream
+  readonly #input?: Input;
   #yielded = 0;
 
-  constructor(session: Session, registration: Registration, call: WireCall) {
+  /** Starts a call, or declines it if its arguments do not fit the function's input. */
+  static start(session: Session, registration: Registration, call: WireCall): void {
+    let input: Input | undefined;
+    try {
+      // A function with the same name and locs may just have replaced the one that the node chose.
+      if (call.input != null && call.input !== registration.input?.position) throw new Error(`argument ${call.input} cannot be a stream`);
+      input = registration.input && new Input(session.link, call, registration.input);
+    } catch (error) {
+      return decline(session.link, call.u, codes.invalidArgument, messageOf(error));
+    }
+    new Invocation(session, registration, call, input);
+  }
+
+  private constructor(session: Session, registration: Registration, call: WireCall, input: Input | undefined) {
     this.#session = session;
     this.#registration = registration;
     this.#call = call;
-    if (call.stream) this.#sender = new ItemSender(session.link, call, this.#canceled.signal);
+    this.#input = input;
+    if (call.stream) {
+      const credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
+      this.#sender = new ItemSender(session.link, credit, this.#canceled.signal);
+    }
     session.link.hold();
     session.calls.set(call.u, this);
     registration.worker.calls.add(this);
@@ -98,6 +119,11 @@ export class Invocation {
 
   cancel(): void {
     this.#canceled.abort();
+    this.#input?.close(this.#canceled.signal.reason);
+  }
+
+  receiveInput(message: Incoming, size: number): void {
+    this.#input?.receive(message, size);
   }
 
   acknowledge(grant: Amount): void {
@@ -110,10 +136,13 @@ export class Invocation {
     const { signal } = this.#canceled;
     if (!signal.aborted && (slots.tryAcquire() || (await slots.wait(signal)))) {
       try {
-        link.send(this.#encode(await this.#execute()));
+        const response = await this.#execute();
+        if (this.#input?.failure) throw this.#input.failure.error;
+        link.send(this.#encode(response));
       } catch (error) {
         link.send(this.#encodeFailure(error));
       }
+      this.#input?.close(new MpregError(codes.canceled, "the input stream cannot be read after its call has ended"));
       slots.release();
     } else if (signal.aborted) {
       decline(link, this.#call.u, codes.canceled, "the call was canceled");
@@ -127,21 +156,41 @@ export class Invocation {
 
   /** Runs the function, and returns the fields of its final response. */
   async #execute(): Promise<Fields> {
-    const { run, worker } = this.#registration;
-    const { u, args, kwargs } = this.#call;
-    const nested: Settings = { onBehalfOf: u, [parentLink]: this.#session.link };
+    const { run, worker, input } = this.#registration;
+    const { u, kwargs } = this.#call;
+    const args: unknown[] = [...(this.#call.args as unknown[])];
+    if (input) args[input.position] = this.#input?.iterable();
+    if (Object.keys(kwargs).length > 0) args.push(kwargs);
+    const nested: Settings = { onBehalfOf: u, [parentLink]: () => this.#session.link };
     const context: CallContext = Object.assign(new PrintableCall(), this.#call, { signal: this.#canceled.signal, cluster: worker.cluster.with(nested) });
-    const result = await run.apply(context, Object.keys(kwargs).length > 0 ? [...(args as unknown[]), kwargs] : args);
+    const result = await run.apply(context, args);
     if (isStream(result)) return this.#consume(result);
     context.signal.throwIfAborted(); // nobody needs the result
     return { answer: result ?? null };
   }
 
-  /** Sends the items of a generator as a stream or as one list. Leaving the loop also ends the generator. */
-  async #consume(items: AsyncIterable<unknown>): Promise<Fields> {
+  /** Sends the items of a stream and closes it. A cancellation closes it at once, because no further item may come. */
+  async #consume(stream: Stream): Promise<Fields> {
+    const source = new Source(stream);
+    const close = () => source.close().catch((error) => this.#log(error));
+    const { signal } = this.#canceled;
+    let closing: Promise<void> | undefined;
+    const unsubscribe = onAbort(signal, () => { closing = close(); });
+    try {
+      signal.throwIfAborted();
+      return await this.#sendItems(source);
+    } finally {
+      unsubscribe();
+      await (closing ?? close());
+    }
+  }
+
+  /** Sends items as a stream or as one list. */
+  async #sendItems(source: Source): Promise<Fields> {
     const { signal } = this.#canceled;
     const collected = [];
-    for await (const item of items) {
+    for (let step; !(step = await source.next()).done; ) {
+      const item = step.value;
       if (++this.#yielded % itemsPerTurn === 0) await nextTurn();
       signal.throwIfAborted();
       if (this.#sender) {
@@ -150,6 +199,7 @@ export class Invocation {
         throw new MpregError(codes.resourceExhausted, "the function yields too many items for one result; call it as a stream");
       }
     }
+    signal.throwIfAborted();
     return this.#call.stream ? { items: this.#yielded } : { answer: collected };
   }
 
@@ -168,12 +218,8 @@ export class Invocation {
 
   #encodeFailure(thrown: unknown): Encoded {
     const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
-    const declined = thrown instanceof Busy && this.#yielded === 0;
-    const { signal } = this.#canceled;
-    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || (thrown as Error | null)?.name === "AbortError");
-    if (!declined && !causedByCancellation && code < firstApplicationCode) {
-      this.#registration.worker.cluster.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
-    }
+    const declined = thrown instanceof Busy && this.#yielded === 0 && !this.#input?.pulled;
+    if (!declined && code < firstApplicationCode) this.#log(thrown);
     const executed = declined ? "no" : undefined;
     const message = messageOf(thrown);
     try {
@@ -182,6 +228,13 @@ export class Invocation {
     } catch {
       return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
     }
+  }
+
+  /** Logs an exception of the function, unless the cancellation explains it. */
+  #log(thrown: unknown): void {
+    const { signal } = this.#canceled;
+    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || (thrown as Error | null)?.name === "AbortError");
+    if (!causedByCancellation) this.#registration.worker.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
   }
 }
 

@@ -41,6 +41,13 @@ function base64(bytes: Uint8Array): string {
   return btoa(binary);
 }
 
+/** Returns undefined for text that is not base64, which Buffer would decode in part. */
+export function fromBase64(text: string): Uint8Array | undefined {
+  if (text.length % 4 !== 0 || !/^[A-Za-z0-9+/]*={0,2}$/.test(text)) return undefined;
+  if (globalThis.Buffer) return bytesOf(globalThis.Buffer.from(text, "base64"));
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
 const mayHaveLargeInteger = /[:,[\s-]\d{16}/; // 2^53 has 16 digits
 
 /** Like JSON.parse for the text of an object, but integers that a number cannot hold exactly become bigints. */

@@ -28,7 +28,7 @@ export interface LinkListener {
   /** The link has become retired or closed. */
   changed(link: Link): void;
   /** A message has arrived that does not belong to a pending request. */
-  message(link: Link, message: Incoming): void;
+  message(link: Link, message: Incoming, size: number): void;
 }
 
 /**
@@ -37,6 +37,7 @@ export interface LinkListener {
  */
 export type Receiver = (message: Incoming, size: number) => void;
 
+const progressRoles = new Set(["rpc-item", "rpc-event", "pull"]); // these precede the response to a request
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
 const largeUpload = 64 << 10;
@@ -243,13 +244,14 @@ export class Link {
       return;
     }
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
-    const receiver = isResponse || message.role === "rpc-item" || message.role === "rpc-event" ? this.#pending.get(message.u) : undefined;
+    const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
+    const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
     if (!receiver) {
-      this.listener?.message(this, message);
+      this.listener?.message(this, message, size);
       return;
     }
     if (isResponse) this.#pending.delete(message.u);
-    receiver(message, message.role === "rpc-item" ? payloadSize(data) : 0);
+    receiver(message, size);
     this.#closeIfDone();
   }
 

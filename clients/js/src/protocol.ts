@@ -8,6 +8,9 @@ export type Untyped = any;
 
 export type Fields = Record<string, unknown>;
 
+/** What an item of an input stream costs besides its size, in bytes of credit. */
+export const inputOverhead = 64;
+
 export interface WireError {
   code: number;
   message: string;
@@ -27,6 +30,8 @@ export interface WireCommand {
   require_shards?: number;
   for_each?: string[];
   optional?: { after_ms?: number; fallback?: unknown };
+  /** @internal */
+  input?: number;
 }
 
 /** A request of the JSON protocol, without role and u. */
@@ -47,6 +52,7 @@ export interface Incoming {
   left_out?: { name: string; loc?: string; error: WireError }[];
   shards?: Record<string, string[]>;
   item?: unknown;
+  items?: number;
   n?: number;
   bytes?: number;
   window_bytes?: number;
@@ -73,6 +79,8 @@ export interface WireCall {
   window?: number;
   /** @internal */
   window_bytes?: number;
+  /** @internal */
+  input?: number;
   /** The time that remained until the deadline when the call was sent. */
   timeout_ms?: number;
   traceparent?: string;

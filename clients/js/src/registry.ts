@@ -92,7 +92,7 @@ export class Registry implements WorkerListener {
     this.#announce();
   }
 
-  message(link: Link, message: Incoming): void {
+  message(link: Link, message: Incoming, size: number): void {
     const session = this.#sessions.get(link);
     if (!session) return;
     switch (message.role) {
@@ -102,6 +102,9 @@ export class Registry implements WorkerListener {
         return session.calls.get(message.u)?.cancel();
       case "ack":
         return session.calls.get(message.u)?.acknowledge({ items: message.n ?? 0, bytes: message.bytes ?? 0 });
+      case "input":
+      case "input-end":
+        return session.calls.get(message.u)?.receiveInput(message, size);
       case "draining":
         if (session.state === "serving") session.state = "draining";
         return link.retire(`${redact(link.url)} is draining`);
@@ -244,7 +247,7 @@ export class Registry implements WorkerListener {
     const registration = bestMatch(this.#byName.get(call.command) ?? [], call);
     if (call.undecodable) decline(session.link, call.u, codes.invalidArgument, `cannot decode the arguments: ${call.undecodable}`);
     else if (!registration) decline(session.link, call.u, codes.unavailable, `the worker no longer provides "${call.command}"`);
-    else new Invocation(session, registration, call);
+    else Invocation.start(session, registration, call);
   }
 }
 

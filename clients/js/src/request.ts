@@ -1,12 +1,15 @@
 import { codes, fromWire, messageOf, notExecuted } from "./errors.js";
 import { Exchange } from "./exchange.js";
 import { checkOptions } from "./options.js";
+import { allowProxies, unwrap } from "./proxies.js";
 import { streamItems } from "./stream.js";
+import { inputStream, isInput } from "./upload.js";
 import { normalize, pointerTo, setOwn, unsendable } from "./values.js";
 import type { Cluster } from "./cluster.js";
+import type { Outgoing } from "./exchange.js";
 import type { CallOptions, LeftOut } from "./options.js";
 import type { Fields, Incoming, Untyped, WireCommand, WireRequest } from "./protocol.js";
-import type { Path } from "./values.js";
+import type { Path, Stream } from "./values.js";
 
 /** Keyword arguments, as the last argument of a call. */
 export class Keywords {
@@ -28,6 +31,7 @@ export class Command {
   constructor(name: string, path: (string | number)[] = []) {
     this.name = name;
     this.path = path;
+    allowProxies(this);
   }
 
   /** @internal */
@@ -42,47 +46,47 @@ export class Command {
 
   /** Refers to a part of the result, as in field("user", "ids", 0). */
   field(...steps: (string | number)[]): Command {
-    if (this.#each) throw new TypeError("field() cannot follow each()");
-    return this.#reference([...this.path, ...steps]);
+    if (unwrap(this).#each) throw new TypeError("field() cannot follow each()");
+    return unwrap(this).#reference([...this.path, ...steps]);
   }
 
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each(): Command {
-    const reference = this.#reference(this.path);
+    const reference = unwrap(this).#reference(this.path);
     reference.#each = true;
     return reference;
   }
 
   /** Adds locs (labels) that the function must have. */
   at(...locs: (string | readonly string[])[]): this {
-    return this.#addLocs("locs", locs);
+    return unwrap(this).#addLocs("locs", locs);
   }
 
   /** Adds locs that are preferred, but not required. */
   prefer(...locs: (string | readonly string[])[]): this {
-    return this.#addLocs("prefer", locs);
+    return unwrap(this).#addLocs("prefer", locs);
   }
 
   /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
   atEach(...locs: (string | readonly string[])[]): this {
     if (locs.flat().length === 0) throw new TypeError("atEach() needs at least one loc");
-    return this.#addLocs("at_each", locs);
+    return unwrap(this).#addLocs("at_each", locs);
   }
 
   /** Makes atEach fail unless there are at least this many shards and none is missing. */
   requireShards(count: number): this {
-    this.#own().require_shards = count;
+    unwrap(this).#own().require_shards = count;
     return this;
   }
 
   /** Runs commands with the same key on the same node. The key may be the result of another command. */
   key(key: string | number | bigint | Command): this {
-    const wire = this.#own();
+    const wire = unwrap(this).#own();
     if (key == null) throw new TypeError("key() needs a string, a number or a command");
     delete wire.refs?.["/key"];
     wire.for_each = wire.for_each?.filter((pointer) => pointer !== "/key");
     if (wire.for_each?.length === 0) wire.for_each = undefined;
-    wire.key = (this.#withReferences(key, "key") as WireCommand["key"]) ?? undefined;
+    wire.key = (unwrap(this).#withReferences(key, "key") as WireCommand["key"]) ?? undefined;
     return this;
   }
 
@@ -90,7 +94,7 @@ export class Command {
   optional(options: { timeout?: number; fallback?: unknown } = {}): this {
     const { fallback, ...others } = options;
     checkOptions("optional()", others, { timeout: "number", fallback: "any" });
-    this.#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
+    unwrap(this).#own().optional = { after_ms: options.timeout, fallback: snapshot(fallback, "fallback", () => {
       throw new TypeError("a fallback cannot refer to a command");
     }) };
     return this;
@@ -129,7 +133,7 @@ export class Command {
 function snapshot(value: unknown, field: string, onReference: (source: Command, path: Path) => void): unknown {
   const isReference = (part: object, path: Path) => {
     if (part instanceof Request) throw unsendable("a request", path, "; pass one of its commands");
-    if (part instanceof Command) onReference(part, path);
+    if (part instanceof Command) onReference(unwrap(part), path);
     return part instanceof Command;
   };
   try {
@@ -177,50 +181,70 @@ export class Request {
   readonly #commands: WireCommand[] = [];
   readonly #names = new Set<string>();
   readonly #returned: string[] = [];
+  #input?: Stream | Blob;
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
+    allowProxies(this);
   }
 
   /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
   add(fun: string, ...args: unknown[]): Command {
-    return this.#add([], fun, args);
+    return unwrap(this).#add([], fun, args);
   }
 
   /** Like add, for a function that has these locs. */
   addAt(locs: string | readonly string[], fun: string, ...args: unknown[]): Command {
-    return this.#add(locs, fun, args);
+    return unwrap(this).#add(locs, fun, args);
   }
 
   /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
   returns(...commands: Command[]): void {
-    for (const { name } of commands) this.#returned.push(name);
+    for (const { name } of commands) unwrap(this).#returned.push(name);
   }
 
   async run(): Promise<Results> {
-    const { connection, settings } = this.#cluster;
-    return resultsOf(await new Exchange(connection, this.message(), settings).run());
+    const cluster = unwrap(this).#cluster;
+    return resultsOf(await new Exchange(unwrap(cluster).connection, this.message(), cluster.settings).run());
   }
 
   /** Runs the request, and yields the items of the one command whose result no other command uses. */
   stream<T = Untyped>(): AsyncGenerator<T, void> {
-    const { connection, settings } = this.#cluster;
-    return streamItems(connection, this.message(), settings) as AsyncGenerator<T, void>;
+    const cluster = unwrap(this).#cluster;
+    const message = this.message();
+    return streamItems(unwrap(cluster).connection, () => message, cluster.settings) as AsyncGenerator<T, void>;
   }
 
   /** Returns the request as the JSON protocol has it. */
   message(): WireRequest {
+    return unwrap(this).#message();
+  }
+
+  #message(): WireRequest {
     const cmds = this.#commands.slice();
-    return withRouting({ cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() }, this.#cluster.settings);
+    const message: Outgoing = { cmds, refs: cmds.some(needsStrict) ? "strict" : "explicit", return: this.#returned.slice() };
+    if (this.#input) {
+      if (cmds.length > 1 || cmds[0]?.at_each || cmds[0]?.optional) {
+        throw notExecuted(codes.invalidArgument, "an input stream needs a single call; in a call graph or a fan-out, pass a list or bytes");
+      }
+      message[inputStream] = this.#input;
+    }
+    return withRouting(message, this.#cluster.settings);
   }
 
   #add(locs: string | readonly string[], fun: string, args: unknown[]): Command {
     if (typeof fun !== "string") throw notExecuted(codes.invalidRequest, `the function name must be a string, not ${typeof fun}`);
     let name = fun;
     for (let n = this.#commands.length; this.#names.has(name); n++) name = `${[...fun].slice(0, maxNamePrefix).join("")} ${n}`;
-    const wire = { name, fun, refs: {}, locs: ([] as string[]).concat(this.#cluster.settings.at ?? [], locs) };
+    const wire: WireCommand = { name, fun, refs: {}, locs: ([] as string[]).concat(this.#cluster.settings.at ?? [], locs) };
     const kwargs = args.at(-1) instanceof Keywords ? args.pop() : undefined;
+    const position = args.findIndex(isInput); // any other stream is rejected as a value
+    const [input] = position < 0 ? [] : args.splice(position, 1, null);
     const command = Command.create(this, wire, args, kwargs);
+    if (input) {
+      wire.input = position;
+      this.#input = input as Stream | Blob;
+    }
     this.#names.add(name);
     this.#commands.push(wire);
     return command;
@@ -229,8 +253,8 @@ export class Request {
 
 // Older nodes reject strict mode, so only requests that need it use it.
 function needsStrict(command: WireCommand): boolean {
-  const { key, prefer, at_each, require_shards, for_each, optional, refs } = command;
-  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? refs?.["/key"]) !== undefined;
+  const { key, prefer, at_each, require_shards, for_each, optional, input, refs } = command;
+  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? input ?? refs?.["/key"]) !== undefined;
 }
 
 /** Applies the settings key and prefer to the commands that have none of their own. */

@@ -67,7 +67,8 @@ export class Attempts {
     if (this.count === 0) return last;
     const executed = this.#executed(last);
     const partial = executed === "no" && this.#started.length > 0 ? { partial: true } : {};
-    return new MpregError(last.code, last.message, { ...last.details, ...partial, executed, attempts: this.count + 1 });
+    const error = new MpregError(last.code, last.message, { ...last.details, ...partial, executed, attempts: this.count + 1 });
+    return "cause" in last ? Object.assign(error, { cause: last.cause }) : error;
   }
 
   /** Returns whether any attempt ran the command that the last error is about. */

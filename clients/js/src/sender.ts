@@ -2,7 +2,6 @@ import { Deferred, nextTurn, onAbort, TimeSlice } from "./events.js";
 import { payloadSize } from "./messages.js";
 import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
-import type { WireCall } from "./protocol.js";
 import type { Amount } from "./window.js";
 
 // A generator may block the event loop after any item, which would hold back a deferred write. So its items share
@@ -15,15 +14,18 @@ export class ItemSender {
   readonly #link: Link;
   readonly #canceled: AbortSignal;
   readonly #credit: Amount; // bytes is negative after an item that cost more than was left
+  readonly #overhead: number;
   readonly #slice = new TimeSlice();
   #burst = 0;
   #lastWrite = -Infinity;
   #wake?: () => void;
 
-  constructor(link: Link, call: WireCall, canceled: AbortSignal) {
+  /** An item costs its size plus the overhead, in bytes. */
+  constructor(link: Link, credit: Amount, canceled: AbortSignal, overhead = 0) {
     this.#link = link;
     this.#canceled = canceled;
-    this.#credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
+    this.#credit = credit;
+    this.#overhead = overhead;
     onAbort(canceled, () => this.#wake?.());
   }
 
@@ -35,7 +37,7 @@ export class ItemSender {
 
   /** Writes an item when there is credit and its turn has come. It throws if the call is canceled first. */
   async send(data: Encoded): Promise<void> {
-    if (!this.#hasCredit) await this.#waitForCredit();
+    if (!this.#hasCredit && !this.#canceled.aborted) await this.#waitForCredit();
     this.#canceled.throwIfAborted();
     if (this.#link.congested) await this.#writeInTurn(data);
     else this.#write(data);
@@ -72,7 +74,7 @@ export class ItemSender {
     this.#burst = now - this.#lastWrite < burstGap ? this.#burst + 1 : 0;
     this.#lastWrite = now;
     this.#credit.items--;
-    this.#credit.bytes -= payloadSize(data);
+    this.#credit.bytes -= payloadSize(data) + this.#overhead;
     this.#link.send(data, this.#burst >= burstItems);
   }
 }

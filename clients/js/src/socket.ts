@@ -85,7 +85,7 @@ function explain(error: unknown): string {
 
 async function createWebSocket(url: string, { protocols, tls, lookup }: SocketOptions, handshake: Handshake): Promise<WebSocket> {
   const Global = globalThis.WebSocket as Constructor<WebSocket> | undefined;
-  const isWsPackage = Global && "terminate" in Global.prototype;
+  const isWsPackage = Global && "once" in Global.prototype;
   if (Global && !isWsPackage) {
     const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher) return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });

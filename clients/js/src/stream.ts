@@ -1,67 +1,57 @@
 import { codes, MpregError } from "./errors.js";
-import { nextTurn, TimeSlice } from "./events.js";
 import { Exchange } from "./exchange.js";
+import { ItemReceiver } from "./receiver.js";
 import { initialWindow, StreamWindow } from "./window.js";
 import type { Connection } from "./connection.js";
-import type { Settings } from "./exchange.js";
-import type { Incoming, WireRequest } from "./protocol.js";
+import type { Outgoing, Settings } from "./exchange.js";
 
-/** A queue with constant time per value, which the shift of a long array does not have. */
-class Fifo<T> {
-  #front: T[] = []; // in reverse order
-  #back: T[] = [];
+/**
+ * Runs a streaming request, from the first call of next, and yields its items. Leaving the loop cancels the request.
+ * So do return and throw, even while next is waiting, which they would not interrupt in a plain generator.
+ */
+export function streamItems(connection: Connection, request: () => Outgoing, settings: Settings): AsyncGenerator<unknown, void> {
+  const window = new StreamWindow(initialWindow);
+  let u = "";
+  const receiver = new ItemReceiver(window, ({ items, bytes }) => connection.acknowledge(u, items, bytes));
+  let exchange: Exchange | undefined;
+  let closed = false;
 
-  get empty(): boolean {
-    return this.#front.length === 0 && this.#back.length === 0;
+  function close(): void {
+    closed = true;
+    exchange?.abort(new Error("the stream was closed"));
   }
 
-  push(value: T): void {
-    this.#back.push(value);
-  }
-
-  shift(): T | undefined {
-    if (this.#front.length === 0) {
-      this.#front = this.#back.reverse();
-      this.#back = [];
+  async function* items(): AsyncGenerator<unknown, void> {
+    const streaming = { ...request(), stream: true, window: initialWindow.items, window_bytes: initialWindow.bytes };
+    exchange = new Exchange(connection, streaming, settings, (message, size) => {
+      u = message.u;
+      if (message.window_bytes) window.adaptive = true;
+      if (!receiver.push(message.item, size)) throw new MpregError(codes.internal, "the node exceeded the stream's window", { executed: "yes" });
+    });
+    const response = exchange.run().finally(() => receiver.end());
+    response.catch(() => {}); // it is awaited after the items, or not at all if the consumer leaves
+    try {
+      for (let step; !(step = await receiver.take()).done; ) {
+        settings.signal?.throwIfAborted();
+        yield step.value;
+      }
+      if (!closed) await response;
+    } finally {
+      close();
     }
-    return this.#front.pop();
   }
-}
 
-/** Runs a streaming request and yields its items. Leaving the loop cancels the request. */
-export async function* streamItems(connection: Connection, request: WireRequest, settings: Settings): AsyncGenerator<unknown, void> {
-  const window = new StreamWindow();
-  const queue = new Fifo<{ message: Incoming; size: number }>(); // bounded by the window
-  const slice = new TimeSlice();
-  let wake = () => {};
-  let ended = false;
-  const streaming = { ...request, stream: true, window: initialWindow.items, window_bytes: initialWindow.bytes };
-  const exchange = new Exchange(connection, streaming, settings, (message, size) => {
-    if (message.window_bytes) window.adaptive = true;
-    if (!window.arrive(size)) throw new MpregError(codes.internal, "the node exceeded the stream's window", { executed: "yes" });
-    queue.push({ message, size });
-    wake();
-  });
-  const response = exchange.run().finally(() => {
-    ended = true;
-    wake();
-  });
-  response.catch(() => {}); // it is awaited after the items, or not at all if the consumer leaves
-  try {
-    for (;;) {
-      while (queue.empty && !ended) await new Promise<void>((resolve) => { wake = resolve; });
-      const entry = queue.shift();
-      if (!entry) break;
-      const { message, size } = entry;
-      settings.signal?.throwIfAborted();
-      window.handOver();
-      yield message.item;
-      const grant = window.consume(size);
-      if (grant) connection.acknowledge(message.u, grant.items, grant.bytes);
-      if (!queue.empty && slice.usedUp()) await nextTurn();
-    }
-    await response;
-  } finally {
-    exchange.abort(new Error("the stream was closed"));
-  }
+  const generator = items();
+  const finish = generator.return.bind(generator);
+  const raise = generator.throw.bind(generator);
+  generator.next = generator.next.bind(generator); // for a caller that has only a proxy
+  generator.return = (value) => {
+    close();
+    return finish(value);
+  };
+  generator.throw = (error) => {
+    close();
+    return raise(error);
+  };
+  return generator;
 }

@@ -1,4 +1,4 @@
-import { Busy, codes, MpregError, unencodableResult } from "./errors.js";
+import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.js";
 import { Deferred, onAbort } from "./events.js";
 import { load } from "./platform.js";
 import type { Fields } from "./protocol.js";
@@ -20,6 +20,7 @@ const valuesProgram = "<values.ts>";
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
 // It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
+// A call with an input stream also has a port, on which the thread asks for one item at a time.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
   ${valuesProgram}
   globalThis[Symbol.for("mpreg.thread")] = true;
@@ -31,7 +32,34 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
       return { unencodable: String(e?.message ?? e) };
     }
   }
-  async function handle({ call, args, next }) {
+  function inputFrom(port) {
+    let opened = false;
+    let settle;
+    let ended = false;
+    const tooLate = { failure: { message: "the input stream cannot be read after its call has ended" } };
+    port.onmessage = ({ data }) => settle(data);
+    port.addEventListener("close", () => {
+      ended = true;
+      settle?.(tooLate);
+    });
+    async function* read() {
+      for (;;) {
+        port.postMessage(null);
+        const { done, value, failure } = ended ? tooLate : await new Promise((resolve) => { settle = resolve; });
+        if (failure) throw Object.assign(new Error(failure.message), failure);
+        if (done) return;
+        yield value;
+      }
+    }
+    return {
+      [Symbol.asyncIterator]() {
+        if (opened) throw new TypeError("an input stream can be read only once");
+        opened = true;
+        return read();
+      },
+    };
+  }
+  async function handle({ call, args, next, port }) {
     if (next) {
       const { done, value } = await items.next();
       return done ? {} : encode("item", value);
@@ -39,6 +67,7 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     const run = (await import(workerData.module))[workerData.name];
     if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
     if (!call) return {};
+    if (port) args[workerData.input] = inputFrom(port);
     const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
     if (!isStream(result)) return encode("answer", result);
     items = (async function* () { yield* result; })();
@@ -66,14 +95,16 @@ export function defaultThreads(): number {
 /** Runs a function of a module in worker threads, one call per thread at a time. */
 export class ThreadPool {
   readonly run: WorkerFunction;
-  readonly #workerData: { module: string; name: string };
+  readonly #workerData: { module: string; name: string; input?: number };
   readonly #idle = new Set<Thread>();
   readonly #ended = new WeakSet<Thread>();
+  readonly #inputs = new WeakMap<Thread, MessagePort>();
   readonly #closed = new AbortController();
 
-  constructor(module: string, name: string) {
+  /** input is the position of the parameter that takes a stream. */
+  constructor(module: string, name: string, input: number | undefined) {
     const call = this.#call.bind(this);
-    this.#workerData = { module, name };
+    this.#workerData = { module, name, input };
     this.run = function (...args) {
       return call(this, args);
     };
@@ -96,23 +127,43 @@ export class ThreadPool {
 
   async #call({ signal, ...context }: CallContext, args: unknown[]): Promise<unknown> {
     const thread = await this.#acquire();
-    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
+    const position = this.#workerData.input;
+    const [input] = position === undefined ? [] : args.splice(position, 1, null);
+    const port = input ? this.#serveInput(thread, input as AsyncIterable<unknown>) : undefined;
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args, port }, signal);
     if (stream) return this.#items(thread, signal);
     this.#release(thread);
     return answer;
   }
 
-  async *#items(thread: Thread, signal: AbortSignal): AsyncGenerator<unknown, void> {
-    for (let reply; "item" in (reply = await this.#ask(thread, { next: true }, signal)); ) {
-      let abandoned = true;
-      try {
-        yield reply.item;
-        abandoned = false;
-      } finally {
-        if (abandoned) await thread.terminate();
-      }
-    }
-    this.#release(thread);
+  /** This is no generator, because the return method of one that has not started would leave the thread behind. */
+  #items(thread: Thread, signal: AbortSignal): AsyncIterableIterator<unknown> {
+    let paused = true; // at a yield; otherwise #ask is responsible for the thread
+    const items: AsyncIterableIterator<unknown> = {
+      [Symbol.asyncIterator]: () => items,
+      next: async () => {
+        paused = false;
+        const reply = await this.#ask(thread, { next: true }, signal);
+        paused = "item" in reply;
+        if (!paused) this.#release(thread);
+        return { done: !paused, value: reply.item };
+      },
+      return: async () => {
+        if (paused) await thread.terminate();
+        return { done: true, value: undefined };
+      },
+    };
+    return items;
+  }
+
+  /** Returns the port on which a thread reads a call's input, until the thread is released or ends. */
+  #serveInput(thread: Thread, input: AsyncIterable<unknown>): MessagePort {
+    const { port1, port2 } = new MessageChannel();
+    const items = input[Symbol.asyncIterator]();
+    const failed = (error: Partial<MpregError>) => ({ failure: { message: messageOf(error), code: error.code, details: error.details } });
+    port1.onmessage = () => void items.next().catch(failed).then((reply) => port1.postMessage(reply));
+    this.#inputs.set(thread, port1);
+    return port2;
   }
 
   /**
@@ -128,7 +179,7 @@ export class ThreadPool {
     try {
       signal.throwIfAborted();
       if (this.#ended.has(thread)) throw new Error("the thread has ended");
-      thread.postMessage(message);
+      thread.postMessage(message, message.port ? [message.port as never] : []);
       reply = await outcome.promise;
     } catch (error) {
       outcome.promise.catch(() => {}); // the exit rejects it if the message was never posted
@@ -155,11 +206,13 @@ export class ThreadPool {
     const discard = () => {
       this.#ended.add(thread);
       this.#idle.delete(thread);
+      this.#inputs.get(thread)?.close();
     };
     return thread.on("error", discard).on("exit", discard);
   }
 
   #release(thread: Thread): void {
+    this.#inputs.get(thread)?.close();
     if (this.#closed.signal.aborted) void thread.terminate();
     else if (!this.#ended.has(thread)) this.#idle.add(thread);
   }

@@ -7,6 +7,8 @@ export type Path = (string | number)[];
 
 export type TypedArray = ArrayBufferView & ArrayLike<number | bigint> & Iterable<number | bigint> & { slice(): TypedArray };
 
+export type Stream = AsyncIterable<unknown> | IterableIterator<unknown> | ReadableStream<unknown>;
+
 const maxDepth = 1000; // the node's limit, which also stops at a cycle
 
 /** @internal Identifies a Cluster, whose toJSON is meant for logs. */
@@ -49,8 +51,12 @@ export function isPlain(value: unknown, depth = 0): boolean {
     return true;
   }
   if (Object.getPrototypeOf(value) !== Object.prototype) return false;
-  for (const key in value) if (!isPlain((value as Fields)[key], depth + 1)) return false;
-  return true;
+  let empty = true;
+  for (const key in value) {
+    if (!isPlain((value as Fields)[key], depth + 1)) return false;
+    empty = false;
+  }
+  return !empty || !hasHiddenContents(value);
 }
 
 export interface Normalization {
@@ -86,9 +92,40 @@ export function normalize(original: unknown, path: Path, how: Normalization = {}
   if (type === "String" || type === "Number" || type === "Boolean") return value.valueOf();
   if (type === "Set") return new Set(normalizeList([...(value as Set<unknown>)], path, how));
   if (type === "Map") return normalizeMap(value as Map<unknown, unknown>, path, how);
-  if (type === "Error" || (type !== "Object" && Object.keys(value).length === 0)) throw unsendable(`a value of type ${type}`, path);
   if (isRawJSON(value)) return /^-?\d{16,}$/.test(value.rawJSON) ? BigInt(value.rawJSON) : JSON.parse(value.rawJSON);
+  checkObject(value, type, path);
   return normalizeObject(value as Fields, path, how);
+}
+
+/** Throws unless an object's own properties are its contents. */
+function checkObject(object: object, type: string, path: Path): void {
+  if (isStream(object) || isBlob(object)) {
+    throw unsendable(isBlob(object) ? "a Blob or File" : "a stream or iterator", path, "; a call can stream only one, as a positional argument");
+  }
+  if (typeof (object as Fields).then === "function") throw unsendable("a value of type Promise", path);
+  if (isBuiltIn(object, type)) throw unsendable(`a value of type ${type}`, path);
+  if (Object.keys(object).length > 0) return;
+  if (type !== "Object") throw unsendable(`a value of type ${type}`, path);
+  if (hasHiddenContents(object)) throw unsendable("an object whose contents are not its own properties", path, "; give it a toJSON method");
+}
+
+/** Reports whether an object keeps its contents in the runtime, whichever properties a program has added to it. */
+function isBuiltIn(object: object, type: string): boolean {
+  if (type === "Object") return "BYTES_PER_ELEMENT" in object; // a proxy of a typed array
+  if (/^(Error|RegExp|Blob|File|Weak\w+)$/.test(type)) return true; // also of another realm
+  const Class = (globalThis as Fields)[type];
+  return typeof Class === "function" && object instanceof Class && type !== "EventTarget"; // which is only a base class
+}
+
+/** Reports whether an object without properties of its own has data all the same: items, or inherited properties. */
+function hasHiddenContents(object: object): boolean {
+  if (Symbol.iterator in object || Symbol.asyncIterator in object) return true;
+  // The last prototype is that of all objects in some realm.
+  for (let parent = Object.getPrototypeOf(object) as object | null; parent && Object.getPrototypeOf(parent); parent = Object.getPrototypeOf(parent) as object) {
+    const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
+    if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function"))) return true;
+  }
+  return false;
 }
 
 /** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */
@@ -110,14 +147,22 @@ function isRawJSON(value: object): value is { rawJSON: string } {
 }
 
 /**
- * Reports whether a function's result is a stream. An object that has data of its own is a value even if it is
+ * Reports whether an argument or a result is a stream. An object that has data of its own is a value even if it is
  * iterable, like a page of search results.
  */
-export function isStream(value: unknown): value is AsyncIterable<unknown> {
+export function isStream(value: unknown): value is Stream {
   if (typeof value !== "object" || value === null) return false;
-  const { next, pipe, toJSON } = value as Fields;
+  const { next, getReader, pipe, on, toJSON } = value as Fields;
+  if (typeof getReader === "function") return true;
   if (typeof next === "function") return Symbol.asyncIterator in value || Symbol.iterator in value;
-  return Symbol.asyncIterator in value && (typeof pipe === "function" || (!toJSON && Object.keys(value).length === 0));
+  if (!(Symbol.asyncIterator in value)) return false;
+  return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
+}
+
+/** Reports whether a value is a Blob or a File, including one of another realm or of a polyfill. */
+export function isBlob(value: object): value is Blob {
+  const { stream, arrayBuffer } = value as Fields;
+  return typeof stream === "function" && typeof arrayBuffer === "function" && "size" in value;
 }
 
 function normalizeAt(step: string | number, value: unknown, path: Path, how: Normalization): unknown {
@@ -149,6 +194,7 @@ function normalizeMap(map: Map<unknown, unknown>, path: Path, how: Normalization
     const step = typeof key === "string" ? key : result.size;
     result.set(normalizeAt(step, key, path, {}), normalizeAt(step, value, path, how));
   }
+  if (result.size < map.size) throw unsendable("a Map with keys that are equal once they are converted", path);
   return objectIfPossible(result);
 }
 

@@ -126,10 +126,15 @@ class RoundTrip {
 export class StreamWindow {
   /** Set before the first item. An older node gets a fixed window, and counts no bytes. */
   adaptive = false;
-  readonly #items = new Account(initialWindow.items);
-  readonly #bytes = new Account(initialWindow.bytes);
+  readonly #items: Account;
+  readonly #bytes: Account;
   readonly #roundTrip = new RoundTrip();
   #began?: number; // when the reader got the first item after the last refill
+
+  constructor(initial: Amount) {
+    this.#items = new Account(initial.items);
+    this.#bytes = new Account(initial.bytes);
+  }
 
   /** Counts an item of size bytes, and reports whether the sender had credit for it. */
   arrive(size: number): boolean {
@@ -155,6 +160,12 @@ export class StreamWindow {
     const grows = idle && (this.#items.wantsMore || this.#bytes.wantsMore);
     if (grows) this.#grow();
     return due || grows ? this.#refill() : undefined;
+  }
+
+  /** Returns the least credit that can be sent ahead of a refill. */
+  grantByte(): number {
+    this.#bytes.granted++;
+    return 1;
   }
 
   get #hasCredit(): boolean {

@@ -4,9 +4,12 @@ import { Slots } from "./invocation.js";
 import { encodeMessage } from "./messages.js";
 import { checkCodec, checkOptions } from "./options.js";
 import { nodeProcess } from "./platform.js";
+import { allowProxies, pinFields, unwrap } from "./proxies.js";
 import { Registry } from "./registry.js";
 import { defaultThreads, ThreadPool } from "./threads.js";
 import type { Cluster } from "./cluster.js";
+import type { Connection } from "./connection.js";
+import type { InputParameter } from "./input.js";
 import type { Invocation } from "./invocation.js";
 import type { OptionTypes } from "./options.js";
 import type { Fields, Untyped, WireCall } from "./protocol.js";
@@ -26,6 +29,8 @@ export interface Offer {
   run?: WorkerFunction;
   /** In place of run, the URL of a module that exports the function. It runs in worker threads. Node.js only. */
   module?: string | URL;
+  /** The parameter that takes a stream. The function gets an async iterable there, even if the caller passes a list. */
+  input?: InputParameter;
   /** The labels of the data or device that the function runs against. */
   locs?: readonly string[];
   /** Whether a call may safely run twice. */
@@ -46,7 +51,7 @@ export type Offers = Readonly<Record<string, WorkerFunction | Offer | readonly (
 
 const offerTypes: OptionTypes<Offer> = {
   run: "function", module: "string or object", locs: "array", idempotent: "boolean", maxConcurrent: "number",
-  doc: "string", schema: "object", signature: "string", codec: "string",
+  doc: "string", schema: "object", signature: "string", codec: "string", input: "object",
 };
 
 /** One function with one set of locs. */
@@ -57,6 +62,7 @@ export interface Registration {
   /** Equal for registrations that a node does not tell apart. */
   identity: string;
   run: WorkerFunction;
+  input?: InputParameter;
   slots: Slots;
   threads?: ThreadPool;
   /** Its entry in a HELLO message. */
@@ -73,6 +79,8 @@ export class Worker {
   /** @internal */
   readonly cluster: Cluster;
   /** @internal */
+  readonly connection: Connection;
+  /** @internal */
   readonly clusterId?: string;
   /** @internal */
   readonly registrations: Registration[];
@@ -87,12 +95,15 @@ export class Worker {
   /** @internal */
   constructor(cluster: Cluster, functions: Offers, clusterId: string | undefined) {
     this.cluster = cluster;
+    this.connection = unwrap(cluster).connection;
     this.clusterId = clusterId;
     this.registrations = Object.entries(functions).flatMap(([name, offers]) =>
       [offers].flat().map((offer) => this.#registration(name, typeof offer === "function" ? { run: offer } : offer)));
+    allowProxies(this);
+    pinFields(this, "cluster", "connection", "registrations", "calls");
     this.ready = this.#ready.promise;
     this.ready.catch(() => {}); // a program need not await it, because failures are logged
-    this.#registry = Registry.of(cluster.connection);
+    this.#registry = Registry.of(this.connection);
     const pools = this.registrations.flatMap(({ threads }) => threads ?? []);
     if (pools.length > 0) this.state = "loading";
     this.#registry.add(this);
@@ -104,8 +115,9 @@ export class Worker {
    * Fan-outs report a shard that no other worker provides as missing, unless retire is set.
    */
   async stop(options?: { retire?: boolean }): Promise<void> {
-    await this.leave(Boolean(options?.retire));
-    await Promise.all(Array.from(this.calls, (call) => call.finished));
+    const worker = unwrap(this);
+    await worker.leave(Boolean(options?.retire));
+    await Promise.all(Array.from(worker.calls, (call) => call.finished));
   }
 
   /**
@@ -149,7 +161,7 @@ export class Worker {
       this.#registry.add(this);
     } catch (error) {
       if (this.state !== "loading") return;
-      this.cluster.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
+      this.connection.config.log(`cannot register functions: ${messageOf(error)}`, error);
       this.fail(error as Error);
       await this.leave();
     }
@@ -166,16 +178,24 @@ export class Worker {
   #registration(name: string, offer: Offer): Registration {
     checkOptions(`function "${name}"`, offer, offerTypes);
     const { module, idempotent, doc, schema, signature, codec } = offer;
-    checkCodec(codec, this.cluster.connection.config.cbor);
-    const threads = module && !offer.run ? new ThreadPool(String(module), name) : undefined;
+    checkCodec(codec, this.connection.config.cbor);
+    const input = offer.input && inputParameter(name, offer.input);
+    const threads = module && !offer.run ? new ThreadPool(String(module), name, input?.position) : undefined;
     if (threads && !nodeProcess) throw new TypeError(`the option module of function "${name}" needs Node.js`);
     const run = offer.run ?? threads?.run;
     if (!run) throw new TypeError(`function "${name}" needs the option run or module`);
     const locs = [...new Set(offer.locs)];
     const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
-    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, accept: codec === "cbor" ? codec : undefined };
+    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, input, accept: codec === "cbor" ? codec : undefined };
     encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
     const identity = JSON.stringify([name, ...[...locs].sort()]);
-    return { worker: this, name, locs, identity, run, slots: new Slots(limit), threads, wire };
+    return { worker: this, name, locs, identity, run, input, slots: new Slots(limit), threads, wire };
   }
+}
+
+function inputParameter(name: string, input: InputParameter): InputParameter {
+  checkOptions(`function "${name}" input`, input, { position: "number", bytes: "boolean" });
+  const { position, bytes } = input;
+  if (!Number.isInteger(position) || position < 0) throw new TypeError(`the input of function "${name}" needs a position, counted from 0`);
+  return { position, bytes: bytes || undefined };
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
+import { runInNewContext } from "node:vm";
 import { Busy, MpregError } from "../mpreg.mjs";
 import { connected, fakeNode, load, outcome, test } from "./support.mjs";
 import { serving } from "./workers.mjs";
@@ -46,6 +47,29 @@ test("an iterable result with data of its own is a value, and others are streams
   assert.deepEqual((await call("page")).answer, { cursor: "c" });
   assert.deepEqual((await call("bare")).answer, [1]);
   assert.deepEqual((await call("readable")).answer, [1]);
+});
+
+test("an object whose properties are not its contents is rejected at any depth", async (t) => {
+  const labeled = (object) => Object.assign(object, { label: "a" });
+  const values = [
+    ...[new File(["a"], "a"), new Response("a"), new Headers({ a: "b" }), Promise.resolve(), /x/, new WeakMap(), [1].values(), new ReadableStream()].map(labeled),
+    runInNewContext("Object.assign(/x/, { label: 1 })"), Readable.from([1]), { then() {} }, { *[Symbol.iterator]() { yield 1; } },
+    new (class { #id = 1; get id() { return this.#id; } })(), Object.create({ inherited: 1 }), new Proxy(new Uint8Array(1), {}),
+    new Map([[new URL("ws://a/"), 1], ["ws://a/", 2]]),
+  ];
+  const { cluster, call } = await serving(t, { result: (i) => ({ a: [values[i]] }), *item(i) { yield { a: [values[i]] }; } });
+  for (const [i, value] of values.entries()) {
+    assert.deepEqual(await outcome(cluster.call("f", { a: [value] })), [1006, "no"], `argument ${i}`);
+    assert.equal((await call("result", { args: [i] })).error?.code, 1002, `result ${i}`);
+    assert.equal((await call("item", { args: [i], stream: true })).error?.code, 1002, `item ${i}`);
+  }
+});
+
+test("a program's own classes are sent as their properties, whatever their names", async (t) => {
+  const tagged = new (class { id = 1; get [Symbol.toStringTag]() { return "Request"; } })();
+  const values = [tagged, new (class extends EventTarget { id = 2; })(), new (class { method() {} })(), Object.create(null)];
+  const { call } = await serving(t, { f: () => values });
+  assert.deepEqual((await call("f")).answer, [{ id: 1 }, { id: 2 }, {}, {}]);
 });
 
 test("a list has each item as it was yielded", async (t) => {

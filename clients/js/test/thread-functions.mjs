@@ -23,3 +23,13 @@ export function* count(n) {
 export function nested(url) {
   return new Cluster(url, { log() {} }).offer({ missing: { module: import.meta.url } }).ready.then(() => true);
 }
+
+export async function size(chunks) {
+  let total = 0;
+  for await (const chunk of chunks) total += chunk.length;
+  return total;
+}
+
+export async function* twice(numbers) {
+  for await (const n of numbers) yield 2 * n;
+}

@@ -51,8 +51,22 @@ async function runGraph(cluster, commands) {
   return response;
 }
 
-async function perform(cluster, { id, commands, plain, stream, binary }) {
+async function* inputOf(id) {
+  try {
+    for (;;) {
+      const next = await suite.ask(id, "next", null);
+      if ("error" in next) throw new Error(next.error);
+      if (!("item" in next)) return;
+      yield next.item;
+    }
+  } finally {
+    suite.ask(id, "closed", null);
+  }
+}
+
+async function perform(cluster, { id, commands, plain, stream, binary, input }) {
   const [command] = commands;
+  if (input) command.args = [...(command.args ?? []), inputOf(id)];
   if (stream) {
     for await (const item of cluster.stream(command.fun, ...argumentsOf(command))) {
       if (!(await suite.ask(id, "item", item))) return canceled;

@@ -1,6 +1,6 @@
 // Provides the functions of functions_test.go.
 import { inspect } from "node:util";
-import { MpregError } from "../../../clients/js/mpreg.mjs";
+import { codes, MpregError } from "../../../clients/js/mpreg.mjs";
 import * as suite from "./suite.mjs";
 
 const outOfPaper = 2001;
@@ -20,6 +20,12 @@ const pureFunctions = {
   shard: { locs, run() { return this.shard ?? ""; } },
   "last-loc": { locs, run() { return this.locs.at(-1); } },
   nested(fun, key) { return this.cluster.call(fun, key); },
+  mirror: {
+    input: { position: 0 },
+    async *run(parts) {
+      for await (const { n } of parts) yield n;
+    },
+  },
   *count(n, fail) {
     yield* Array(n).keys();
     if (fail) throw new MpregError(outOfPaper, "out of paper");
@@ -63,7 +69,40 @@ function probedFunctions(worker) {
     throw new MpregError(code, message, details);
   }
 
+  // Ignores a failure of its input, which must fail the call all the same.
+  async function consume(key, pauseAt, parts) {
+    const report = await enter(this, key);
+    let n = 0;
+    let error = null;
+    let rejection;
+    const pause = () => n === pauseAt && Promise.race([report("wait"), aborted(this.signal)]);
+    try {
+      await pause();
+      for await (const part of parts) {
+        if (typeof part !== "object") rejection = new MpregError(codes.invalidArgument, "not a part", { argument: 2, item: n });
+        else if (part.n !== n) rejection = new MpregError(outOfPaper, "out of order");
+        if (rejection) throw rejection;
+        n++;
+        report("consumed");
+        await pause();
+      }
+    } catch (thrown) {
+      error = String(thrown);
+    }
+    await report("input-ended", { error });
+    if (rejection) throw rejection;
+    return n;
+  }
+
+  async function consumeOne(key, parts) {
+    await enter(this, key);
+    await parts[Symbol.asyncIterator]().next();
+    throw new MpregError(outOfPaper, "out of paper");
+  }
+
   return {
+    consume: { run: consume, idempotent: true, input: { position: 2 } },
+    "consume-one": { run: consumeOne, idempotent: true, input: { position: 1 } },
     record,
     forbidden: record,
     block,
