@@ -14,6 +14,7 @@ const maxIdle = 256
 // It does not limit the running tasks.
 //
 // Each stripe has a share of the idle goroutines. A processor turns to the next stripes if its own is empty or full.
+// Under load all of them turn to the same few, so they skip a locked stripe too, and never wait for each other.
 type pool struct {
 	idle    []idleList // by stripe
 	running sync.WaitGroup
@@ -56,7 +57,7 @@ func (p *pool) work(t Task, stripe int) {
 	}
 }
 
-// park puts a goroutine on an idle list. It reports false if they are all full or the pool is closed.
+// park puts a goroutine on an idle list. It reports false if none takes it.
 func (p *pool) park(w *worker) bool {
 	for i := range p.idle {
 		if p.list(w.stripe + i).push(w) {
@@ -88,12 +89,11 @@ type idleList struct {
 // idleShare is the capacity of an idleList.
 var idleShare = maxIdle / observe.Stripes()
 
-// pop removes a worker, or returns nil.
+// pop removes a worker. It returns nil if the list is empty or locked.
 func (l *idleList) pop() (w *worker) {
-	if l.size.Load() == 0 {
+	if l.size.Load() == 0 || !l.mu.TryLock() {
 		return nil
 	}
-	l.mu.Lock()
 	if last := len(l.workers) - 1; last >= 0 {
 		w = l.workers[last]
 		l.workers = l.workers[:last]
@@ -103,12 +103,11 @@ func (l *idleList) pop() (w *worker) {
 	return w
 }
 
-// push adds a worker. It reports false if the list is full or closed.
+// push adds a worker. It reports false if the list is full, locked or closed.
 func (l *idleList) push(w *worker) bool {
-	if int(l.size.Load()) == idleShare {
+	if int(l.size.Load()) == idleShare || !l.mu.TryLock() {
 		return false
 	}
-	l.mu.Lock()
 	ok := !l.closed && len(l.workers) < idleShare
 	if ok {
 		l.workers = append(l.workers, w)
