@@ -3,6 +3,8 @@ package mpreg_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -108,4 +110,30 @@ func TestFunctionIgnoresCommandCancellation(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A function that returns what it has so far when its context ends must not look successful. Its response races with
+// the caller's own wake-up, so each way is tried many times.
+func TestResultAfterTimeoutIsDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			return s.Register("partial", func(ctx context.Context) string {
+				<-ctx.Done()
+				return "so far"
+			})
+		}))
+		node := c.Node(0)
+		for range 100 {
+			for way, client := range map[string]*mpreg.Client{"within the node": node.Server().Client(), "over a link": node.Client()} {
+				if v, err := client.With(mpreg.Timeout(time.Second)).Call(t.Context(), "partial"); !errors.Is(err, mpreg.DeadlineExceeded) {
+					t.Fatalf("%s: got %v, %v", way, v, err)
+				}
+			}
+			response := httptest.NewRecorder()
+			node.Server().HTTP().ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://127.0.0.1/call/partial?timeout=1s", nil))
+			if response.Code != http.StatusGatewayTimeout {
+				t.Fatalf("over HTTP: status %d: %s", response.Code, response.Body)
+			}
+		}
+	})
 }
