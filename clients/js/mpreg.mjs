@@ -2881,45 +2881,311 @@ function withRouting(request, { key, prefer }) {
   return { ...request, cmds, refs: "strict" };
 }
 
-/** Returns the variables that a file sets. It skips other lines, which may be meant for other programs. */
-function parseDotenv(bytes, environment) {
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8"; // as PowerShell writes it
-  const text = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
-  const values = new Map();
-  const lookup = (name) => values.get(name) ?? environment[name];
+// These keep a small file from using unbounded time or memory.
+const maxDotenvValue = 1 << 20;
+const maxReferenceDepth = 16;
+const maxReferenceLength = 4096;
 
-  const name = /^[^\S\n]*(?:(?:export|declare -x|typeset -x|set)[ \t]+)?([\w.-]+)[ \t]*[=:]/.source;
-  const quoted = /[ \t]*(?=["'])((?:'[^']*'|"(?:\\[^]|[^"\\])*"|[^\s"'#])+)/.source;
-  const unquoted = /((?:\\\n(?![ \t]*(?:$|#|export\s|\w+[ \t]*=))|.)*)/.source;
-  for (const [, key = "", word, plain = ""] of text.matchAll(new RegExp(`${name}(?:${quoted}|${unquoted})`, "gm"))) {
-    values.set(key, word === undefined ? expand(plain.replace(/\\\n[ \t]*/g, "").replace(/\s#.*/, "").trim(), lookup) : unquote(word, lookup));
+// What follows a backslash, and its meaning. Other backslashes are literal, except between the parts of a word.
+const plainEscapes = { $: "$" };
+const quotedEscapes = { $: "$", "\n": "", "\\": "\\", '"': '"', "`": "`", n: "\n", r: "\r", t: "\t" };
+const bareEscapes = { "\n": "" };
+
+class Expander {
+  #values;
+  #environment;
+  #problem;
+
+  constructor(values, environment) {
+    this.#values = values;
+    this.#environment = new Map(Object.entries(environment));
   }
-  return Object.fromEntries(values);
-}
 
-/** Joins the adjacent quoted and unquoted parts of a word, as a shell does. */
-function unquote(word, lookup) {
-  return word.replace(/'([^']*)'|"((?:\\[^]|[^"\\])*)"|[^"']+/g, (plain, single, double) => single ?? (double === undefined ? expand(plain, lookup) : expand(double, lookup, quotedEscapes)));
-}
+  /** Describes the first reference since the last call that could not be resolved. */
+  takeProblem() {
+    const problem = this.#problem;
+    this.#problem = undefined;
+    return problem;
+  }
 
-const quotedEscapes = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$", "`": "`", "\n": "" };
+  expand(text, escapes, depth = 0) {
+    let out = "";
+    let rest = text;
+    while (out.length <= maxDotenvValue) {
+      const start = rest.search(/[\\$][^]/);
+      if (start < 0)
+        break;
+      out += rest.slice(0, start);
+      rest = rest.slice(start);
+      const [value, length] = rest.startsWith("$") ? this.#reference(rest, escapes, depth) : [unescaped(rest.charAt(1), escapes), 2];
+      out += value;
+      rest = rest.slice(length);
+    }
+    return out + rest;
+  }
 
-/** Replaces escapes, $NAME, ${NAME}, ${NAME:-default} and ${NAME:+other}. */
-function expand(text, lookup, escapes = { $: "$" }) {
-  const reference = /\\([^])|\$([A-Za-z_]\w*)|\$\{(\w+)(?:(:?)([-+?])((?:\$\{[^}]*\}|[^}])*))?\}/g;
-  return text.replace(reference, (whole, ...groups) => {
-    const [escaped, bare, braced, colon, operator, operand = ""] = groups;
-    if (escaped !== undefined)
-      return escapes[escaped] ?? whole;
-    const name = bare ?? braced ?? "";
-    const value = lookup(name);
+  /** Returns the value and the length of the reference at the start of text. A $ that starts none is literal. */
+  #reference(text, escapes, depth) {
+    const [variable] = /^\$[A-Za-z_]\w*/.exec(text) ?? [];
+    if (variable)
+      return [this.#get(variable.slice(1), variable), variable.length];
+    const whole = bracedReference(text);
+    if (!whole || depth === maxReferenceDepth)
+      return ["$", 1];
+    const [, name, colon, operator, argument = ""] = /^\$\{([A-Za-z_]\w*)(?:(:?)([-+?])([^]*))?\}$/.exec(whole) ?? [];
+    if (!name)
+      return [whole, whole.length];
+    if (!operator)
+      return [this.#get(name, whole), whole.length];
+    const value = this.#find(name);
     const isSet = colon ? Boolean(value) : value !== undefined;
-    if (operator === "+")
-      return isSet ? expand(operand, lookup, escapes) : "";
-    if (operator === "-" && !isSet)
-      return expand(operand, lookup, escapes);
-    return value ?? (/[a-z]/.test(name) ? whole : ""); // in lowercase, it may be part of a password
-  });
+    if (operator === (isSet ? "+" : "-"))
+      return [this.expand(argument, escapes, depth + 1), whole.length];
+    if (operator === "?" && !isSet)
+      this.#problem ??= `requires variable ${name}, which is not set`;
+    return [value ?? "", whole.length];
+  }
+
+  #find(name) {
+    return this.#values.get(name) ?? this.#environment.get(name);
+  }
+
+  #get(name, reference) {
+    const value = this.#find(name);
+    if (value !== undefined)
+      return value;
+    if (/[a-z]/.test(name))
+      return reference; // it is more likely part of a password
+    this.#problem ??= "refers to an unset variable; for a literal $, put the value in single quotes";
+    return "";
+  }
+}
+
+function unescaped(character, escapes) {
+  return escapes[character] ?? (escapes === bareEscapes ? character : `\\${character}`);
+}
+
+/** Returns the ${…} at the start of text, with the references that are nested in it. */
+function bracedReference(text) {
+  if (!text.startsWith("${"))
+    return undefined;
+  let depth = 0;
+  for (const brace of text.slice(0, maxReferenceLength).matchAll(/\$\{|\}/g)) {
+    depth += brace[0] === "}" ? -1 : 1;
+    if (depth === 0)
+      return text.slice(0, brace.index + 1);
+  }
+  return undefined;
+}
+
+/** Parses a file. References to variables that it does not set are resolved in environment. */
+function parseDotenv(bytes, environment) {
+  return new DotenvParser(decodeTextFile(bytes), environment).parse();
+}
+
+/** Decodes UTF-8, or UTF-16 as written by PowerShell, with or without a byte order mark. */
+function decodeTextFile(bytes) {
+  const [first, second = first] = bytes;
+  const bigEndian = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  const littleEndian = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  const ordered = bigEndian ? bytes.map((_, i) => bytes[i ^ 1] ?? 0) : bytes; // not every runtime decodes utf-16be
+  return new TextDecoder(bigEndian || littleEndian ? "utf-16le" : "utf-8").decode(ordered).replace(/\r\n?/g, "\n");
+}
+
+const dotenvSyntax = {
+  blank: /(?:\s|[#;][^\n]*)*/y, // systemd also allows ; for comments
+  space: /[^\S\n]*/y,
+  export: /^(?:export|declare -x|typeset -x|set)[ \t]+/,
+  name: /^(?!-)[\p{L}\p{N}_.\- \t\ufffd]*$/u, // lenient, because other programs share the file
+  assignment: /^(?:export\s|[A-Za-z_]\w*\s*(?:=|:\s))/,
+  quotedAssignment: /\n[ \t]*(?:export[ \t]+)?[A-Za-z_]\w*=/,
+  mention: /(?:^|[^$\w{])(MPREG_\w+)/g,
+
+  // The parts of a word. In single quotes, \' is an apostrophe unless it ends the line, as in 'C:\data\'.
+  single: /'((?:[^'\\]|\\'(?![^\S\n]*(?:[\n#]|$))|\\(?!'(?![^\S\n]*(?:[\n#]|$))))*)'/y,
+  double: /"((?:[^"\\]|\\[^])*)"/y,
+  bare: /((?:\\[^]|[^ \t\n"'#;])+)/y,
+  wordEnd: /;|(?=[\s#]|$)/y,
+};
+
+const noAssignment = "is not a NAME=value assignment";
+const openQuote = "has an unterminated quote";
+
+/** A statement cannot be parsed. That matters only if it names one of mpreg's variables. */
+class InvalidLine extends Error {
+}
+
+/** Splits a file into assignments. */
+class DotenvParser {
+  #text;
+  #file = { values: new Map(), errors: new Map() };
+  #expander;
+  #ignored = []; // variables on lines that set nothing
+  #position = 0;
+  #name = ""; // of the current statement
+  #start = 0; // of the current statement
+
+  constructor(text, environment) {
+    this.#text = text;
+    this.#expander = new Expander(this.#file.values, environment);
+  }
+
+  parse() {
+    while (this.#take(dotenvSyntax.blank) !== undefined && this.#position < this.#text.length) {
+      try {
+        this.#statement();
+      }
+      catch (error) {
+        if (!(error instanceof InvalidLine))
+          throw error;
+        this.#skipInvalid(error.message);
+      }
+    }
+    const { values, errors } = this.#file;
+    for (const [name, value] of values) {
+      if (value.includes("\ufffd") && !errors.has(name))
+        errors.set(name, "its value is not valid UTF-8; save the file as UTF-8");
+    }
+    for (const name of this.#ignored) {
+      if (!values.has(name) && !errors.has(name))
+        errors.set(name, `its line ${noAssignment}`);
+    }
+    return this.#file;
+  }
+
+  /** Consumes the text that matches at the current position, and returns it or the pattern's group. */
+  #take(pattern) {
+    pattern.lastIndex = this.#position;
+    const match = pattern.exec(this.#text);
+    if (!match)
+      return undefined;
+    this.#position = pattern.lastIndex;
+    return match[1] ?? match[0];
+  }
+
+  #lineAt(position) {
+    const end = this.#text.indexOf("\n", position);
+    return this.#text.slice(position, end < 0 ? undefined : end);
+  }
+
+  #fail(name, problem) {
+    if (this.#file.errors.has(name))
+      return;
+    const line = this.#text.slice(0, this.#start).split("\n").length;
+    this.#file.errors.set(name, `line ${line} ${problem}`);
+  }
+
+  /** Resumes after the statement's first line, so that a stray quote does not hide the following lines. */
+  #skipInvalid(problem) {
+    const source = this.#lineAt(this.#start);
+    this.#position = this.#start + source.length;
+    if (source.startsWith("//"))
+      return; // meant as a comment
+    for (const [, name = ""] of source.matchAll(dotenvSyntax.mention))
+      this.#fail(name, problem);
+  }
+
+  #statement() {
+    const first = this.#text.slice(this.#text.lastIndexOf("\n", this.#position) + 1, this.#position).trim() === "";
+    const line = this.#lineAt(this.#position);
+    const [head = "", value] = line.replace(dotenvSyntax.export, "").split(/[=:]([^]*)/);
+    const named = value !== undefined && dotenvSyntax.name.test(head.trim());
+    const last = this.#position + line.length === this.#text.length;
+    const bare = value === undefined && dotenvSyntax.name.test(head) && (last || (first && !head.trim().includes(" ")));
+    if (!first && !named && !bare) { // as in A="1" 2
+      this.#file.values.delete(this.#name);
+      throw new InvalidLine(this.#spansAssignments() ? openQuote : noAssignment);
+    }
+    this.#start = this.#position;
+    if (bare) { // in Docker, a name without a value defers to the environment
+      this.#name = head.trim().split(" ")[0] ?? "";
+      this.#position += line.length;
+      return;
+    }
+    if (!named)
+      throw new InvalidLine(noAssignment);
+    this.#position += line.length - value.length;
+    this.#assign(head.trim().split(/\s+/));
+  }
+
+  #assign(words) {
+    this.#name = words.at(-1) ?? "";
+    let value;
+    try {
+      value = this.#value();
+    }
+    finally {
+      const problem = this.#expander.takeProblem();
+      if (problem)
+        this.#fail(this.#name, problem);
+    }
+    if (words.length > 1) { // as in "setenv NAME=value" or "NAME ws://host"
+      this.#ignored.push(...words.filter((word) => word.startsWith("MPREG_")));
+      return;
+    }
+    if (value.length > maxDotenvValue)
+      throw new InvalidLine(`expands to more than ${maxDotenvValue} bytes`);
+    this.#file.values.set(this.#name, value);
+  }
+
+  #value() {
+    const spaced = this.#take(dotenvSyntax.space);
+    const next = this.#text[this.#position];
+    if (next === '"' || next === "'")
+      return this.#word();
+    if (spaced && next === "#") {
+      this.#position += this.#lineAt(this.#position).length;
+      return "";
+    }
+    return this.#expander.expand(this.#unquoted(), plainEscapes);
+  }
+
+  /** Reads up to a comment or the end of the line. A backslash continues it, unless it ends a Windows path. */
+  #unquoted() {
+    let whole = "";
+    for (;;) {
+      const line = this.#lineAt(this.#position);
+      this.#position += line.length;
+      const code = line.replace(/(\s)#[^]*/, "$1");
+      const following = this.#lineAt(this.#position + 1).trim();
+      if (!code.endsWith("\\") || following === "" || following.startsWith("#") || dotenvSyntax.assignment.test(following)) {
+        return (whole + code).trimEnd();
+      }
+      whole += code.slice(0, -1);
+      this.#position++;
+      this.#take(dotenvSyntax.space);
+    }
+  }
+
+  /** Joins quoted and unquoted parts up to the next white space, as a shell does. */
+  #word() {
+    let word = this.#part();
+    if (word === undefined)
+      throw new InvalidLine(openQuote);
+    while (this.#take(dotenvSyntax.wordEnd) === undefined) {
+      const part = this.#part();
+      if (part === undefined && this.#spansAssignments())
+        throw new InvalidLine(openQuote); // as after A="C:\data\"
+      word += part ?? this.#text.charAt(this.#position++); // as in "node"'s
+    }
+    return word;
+  }
+
+  /** Returns undefined for an unterminated quote. */
+  #part() {
+    const single = this.#take(dotenvSyntax.single);
+    if (single !== undefined)
+      return single.replaceAll("\\'", "'");
+    const double = this.#take(dotenvSyntax.double);
+    if (double !== undefined)
+      return this.#expander.expand(double, quotedEscapes);
+    const bare = this.#take(dotenvSyntax.bare);
+    return bare === undefined ? undefined : this.#expander.expand(bare, bareEscapes);
+  }
+
+  #spansAssignments() {
+    return dotenvSyntax.quotedAssignment.test(this.#text.slice(this.#start, this.#position));
+  }
 }
 
 /** A client's options, completed from the environment if it was given no URL. */
@@ -2968,14 +3234,15 @@ class Config {
     if (this.#urls)
       return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
 
-    const variables = { ...(await this.#dotenv()), ...this.#environment };
-    const get = (name) => variables[name]?.trim().replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
+    const file = await this.#dotenv();
+    const variable = (name) => (this.#environment[name] ?? fileVariable(file, name))?.trim();
+    const get = (name) => variable(name)?.replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
     const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
-    const files = { ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") };
+    const files = () => ({ ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") });
     return {
       urls,
-      token: explicitToken ?? tokenSource(variables.MPREG_TOKEN?.trim(), get("MPREG_TOKEN_FILE")),
-      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files) : undefined),
+      token: explicitToken ?? (variable("MPREG_TOKEN") || tokenSource(undefined, get("MPREG_TOKEN_FILE"))),
+      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files()) : undefined),
       clusterId: get("MPREG_CLUSTER_ID"),
     };
   }
@@ -2983,17 +3250,28 @@ class Config {
   // A supervised worker gets all its settings from its node. The .env file has the node's own.
   async #dotenv() {
     if (!nodeProcess || this.#environment.MPREG_SUPERVISED)
-      return {};
+      return undefined;
     try {
       return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
     }
     catch (error) {
       const { code } = error;
-      if (code !== "ENOENT" && code !== "EISDIR")
-        this.log(`ignoring .env: ${messageOf(error)}`);
-      return {};
+      if (code === "ENOENT" || code === "EISDIR")
+        return undefined;
+      // The file may name another node than the default.
+      if (this.#environment.MPREG_URL === undefined)
+        throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
+      this.log(`ignoring .env: ${messageOf(error)}`);
+      return undefined;
     }
   }
+}
+
+function fileVariable(file, name) {
+  const problem = file?.errors.get(name);
+  if (problem)
+    throw new Error(`cannot use ${name} in .env: ${problem}`);
+  return file?.values.get(name);
 }
 
 /** Splits a comma-separated list. A comma that is not followed by a URL belongs to a path or a query. */
@@ -3007,7 +3285,7 @@ function tokenSource(token, file) {
   if (!file)
     return undefined;
   return async () => {
-    const lines = (await load("node:fs")).readFileSync(file, "utf8").split("\n").map((line) => line.trim());
+    const lines = decodeTextFile((await load("node:fs")).readFileSync(file)).split("\n").map((line) => line.trim());
     const first = lines.find((line) => line !== "" && !line.startsWith("#"));
     if (!first)
       throw new Error(`${file} contains no token`);

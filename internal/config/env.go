@@ -69,7 +69,7 @@ func LookupEnv(name string) (value string, ok bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	if err := env.checkVariable(name, dotenv.Unset); err != nil {
+	if err := env.checkVariable(name, dotenv.Ignored); err != nil {
 		return "", true, err
 	}
 	if value, ok = env.Lookup(name); ok {
@@ -182,12 +182,20 @@ func (e environment) checkVariable(name string, kind dotenv.Kind) error {
 		}
 	}
 	for _, note := range e.file.Notes {
-		overridden := note.Kind == dotenv.Undecodable && utf8.ValidString(e.file.Values[name])
-		if note.Name == name && note.Kind >= kind && !overridden {
+		if note.Name == name && note.Kind >= kind && e.applies(note) {
 			return fmt.Errorf("mpreg: %s: line %d of %s %s", name, note.Line, dotEnv, note.Text)
 		}
 	}
 	return nil
+}
+
+// applies reports false for a note that another line has made irrelevant, or that is about another program's line.
+func (e environment) applies(note dotenv.Note) bool {
+	value, assigned := e.file.Values[note.Name]
+	if note.Kind == dotenv.Ignored {
+		return !assigned && strings.HasPrefix(note.Name, envPrefix)
+	}
+	return note.Kind != dotenv.Undecodable || !utf8.ValidString(value)
 }
 
 func isSet(name string) bool {

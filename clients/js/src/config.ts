@@ -1,10 +1,11 @@
-import { parseDotenv } from "./dotenv.js";
+import { decodeTextFile, parseDotenv } from "./dotenv.js";
 import { messageOf } from "./errors.js";
 import { checkOptions, clusterOptionTypes, tlsOptionTypes } from "./options.js";
 import { load, nodeProcess } from "./platform.js";
 import type { CborLibrary } from "./cbor.js";
 import type { TokenSource } from "./credentials.js";
-import type { Variables } from "./dotenv.js";
+import type { Dotenv } from "./dotenv.js";
+import type { Variables } from "./expansion.js";
 import type { ClusterOptions, Log, TLSOptions } from "./options.js";
 
 export type URLs = string | URL | readonly (string | URL)[];
@@ -57,29 +58,39 @@ export class Config {
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
     if (this.#urls) return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
 
-    const variables = { ...(await this.#dotenv()), ...this.#environment };
-    const get = (name: string) => variables[name]?.trim().replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
+    const file = await this.#dotenv();
+    const variable = (name: string) => (this.#environment[name] ?? fileVariable(file, name))?.trim();
+    const get = (name: string) => variable(name)?.replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
     const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
-    const files = { ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") };
+    const files = () => ({ ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") });
     return {
       urls,
-      token: explicitToken ?? tokenSource(variables.MPREG_TOKEN?.trim(), get("MPREG_TOKEN_FILE")),
-      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files) : undefined),
+      token: explicitToken ?? (variable("MPREG_TOKEN") || tokenSource(undefined, get("MPREG_TOKEN_FILE"))),
+      tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files()) : undefined),
       clusterId: get("MPREG_CLUSTER_ID"),
     };
   }
 
   // A supervised worker gets all its settings from its node. The .env file has the node's own.
-  async #dotenv(): Promise<Variables> {
-    if (!nodeProcess || this.#environment.MPREG_SUPERVISED) return {};
+  async #dotenv(): Promise<Dotenv | undefined> {
+    if (!nodeProcess || this.#environment.MPREG_SUPERVISED) return undefined;
     try {
       return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
     } catch (error) {
       const { code } = error as { code?: string };
-      if (code !== "ENOENT" && code !== "EISDIR") this.log(`ignoring .env: ${messageOf(error)}`);
-      return {};
+      if (code === "ENOENT" || code === "EISDIR") return undefined;
+      // The file may name another node than the default.
+      if (this.#environment.MPREG_URL === undefined) throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
+      this.log(`ignoring .env: ${messageOf(error)}`);
+      return undefined;
     }
   }
+}
+
+function fileVariable(file: Dotenv | undefined, name: string): string | undefined {
+  const problem = file?.errors.get(name);
+  if (problem) throw new Error(`cannot use ${name} in .env: ${problem}`);
+  return file?.values.get(name);
 }
 
 /** Splits a comma-separated list. A comma that is not followed by a URL belongs to a path or a query. */
@@ -91,7 +102,7 @@ function tokenSource(token: ClusterOptions["token"], file: string | undefined): 
   if (token) return token;
   if (!file) return undefined;
   return async () => {
-    const lines = (await load("node:fs")).readFileSync(file, "utf8").split("\n").map((line) => line.trim());
+    const lines = decodeTextFile((await load("node:fs")).readFileSync(file)).split("\n").map((line) => line.trim());
     const first = lines.find((line) => line !== "" && !line.startsWith("#"));
     if (!first) throw new Error(`${file} contains no token`);
     return first;

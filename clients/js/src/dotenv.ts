@@ -1,44 +1,202 @@
-// Parses the .env syntax of docs/reference/configuration.md, so that a client agrees with the node beside it.
+// Reads .env files as a node does. docs/reference/configuration.md describes the syntax, and
+// internal/config/dotenv/testdata has the test vectors.
+import { bareEscapes, Expander, maxDotenvValue, plainEscapes, quotedEscapes } from "./expansion.js";
+import type { Variables } from "./expansion.js";
 
-export type Variables = Record<string, string | undefined>;
+/** The variables of a file. errors says why a variable must not be used, and never quotes a value. */
+export interface Dotenv {
+  values: Map<string, string>;
+  errors: Map<string, string>;
+}
 
-/** Returns the variables that a file sets. It skips other lines, which may be meant for other programs. */
-export function parseDotenv(bytes: Uint8Array, environment: Variables): Variables {
-  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8"; // as PowerShell writes it
-  const text = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
-  const values = new Map<string, string>();
-  const lookup = (name: string) => values.get(name) ?? environment[name];
+/** Parses a file. References to variables that it does not set are resolved in environment. */
+export function parseDotenv(bytes: Uint8Array, environment: Variables): Dotenv {
+  return new DotenvParser(decodeTextFile(bytes), environment).parse();
+}
 
-  const name = /^[^\S\n]*(?:(?:export|declare -x|typeset -x|set)[ \t]+)?([\w.-]+)[ \t]*[=:]/.source;
-  const quoted = /[ \t]*(?=["'])((?:'[^']*'|"(?:\\[^]|[^"\\])*"|[^\s"'#])+)/.source;
-  const unquoted = /((?:\\\n(?![ \t]*(?:$|#|export\s|\w+[ \t]*=))|.)*)/.source;
-  for (const [, key = "", word, plain = ""] of text.matchAll(new RegExp(`${name}(?:${quoted}|${unquoted})`, "gm"))) {
-    values.set(key, word === undefined ? expand(plain.replace(/\\\n[ \t]*/g, "").replace(/\s#.*/, "").trim(), lookup) : unquote(word, lookup));
+/** Decodes UTF-8, or UTF-16 as written by PowerShell, with or without a byte order mark. */
+export function decodeTextFile(bytes: Uint8Array): string {
+  const [first, second = first] = bytes;
+  const bigEndian = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
+  const littleEndian = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
+  const ordered = bigEndian ? bytes.map((_, i) => bytes[i ^ 1] ?? 0) : bytes; // not every runtime decodes utf-16be
+  return new TextDecoder(bigEndian || littleEndian ? "utf-16le" : "utf-8").decode(ordered).replace(/\r\n?/g, "\n");
+}
+
+const dotenvSyntax = {
+  blank: /(?:\s|[#;][^\n]*)*/y, // systemd also allows ; for comments
+  space: /[^\S\n]*/y,
+  export: /^(?:export|declare -x|typeset -x|set)[ \t]+/,
+  name: /^(?!-)[\p{L}\p{N}_.\- \t\ufffd]*$/u, // lenient, because other programs share the file
+  assignment: /^(?:export\s|[A-Za-z_]\w*\s*(?:=|:\s))/,
+  quotedAssignment: /\n[ \t]*(?:export[ \t]+)?[A-Za-z_]\w*=/,
+  mention: /(?:^|[^$\w{])(MPREG_\w+)/g,
+
+  // The parts of a word. In single quotes, \' is an apostrophe unless it ends the line, as in 'C:\data\'.
+  single: /'((?:[^'\\]|\\'(?![^\S\n]*(?:[\n#]|$))|\\(?!'(?![^\S\n]*(?:[\n#]|$))))*)'/y,
+  double: /"((?:[^"\\]|\\[^])*)"/y,
+  bare: /((?:\\[^]|[^ \t\n"'#;])+)/y,
+  wordEnd: /;|(?=[\s#]|$)/y,
+};
+
+const noAssignment = "is not a NAME=value assignment";
+const openQuote = "has an unterminated quote";
+
+/** A statement cannot be parsed. That matters only if it names one of mpreg's variables. */
+class InvalidLine extends Error {}
+
+/** Splits a file into assignments. */
+class DotenvParser {
+  readonly #text: string;
+  readonly #file: Dotenv = { values: new Map(), errors: new Map() };
+  readonly #expander: Expander;
+  readonly #ignored: string[] = []; // variables on lines that set nothing
+  #position = 0;
+  #name = ""; // of the current statement
+  #start = 0; // of the current statement
+
+  constructor(text: string, environment: Variables) {
+    this.#text = text;
+    this.#expander = new Expander(this.#file.values, environment);
   }
-  return Object.fromEntries(values);
-}
 
-type Lookup = (name: string) => string | undefined;
+  parse(): Dotenv {
+    while (this.#take(dotenvSyntax.blank) !== undefined && this.#position < this.#text.length) {
+      try {
+        this.#statement();
+      } catch (error) {
+        if (!(error instanceof InvalidLine)) throw error;
+        this.#skipInvalid(error.message);
+      }
+    }
+    const { values, errors } = this.#file;
+    for (const [name, value] of values) {
+      if (value.includes("\ufffd") && !errors.has(name)) errors.set(name, "its value is not valid UTF-8; save the file as UTF-8");
+    }
+    for (const name of this.#ignored) {
+      if (!values.has(name) && !errors.has(name)) errors.set(name, `its line ${noAssignment}`);
+    }
+    return this.#file;
+  }
 
-/** Joins the adjacent quoted and unquoted parts of a word, as a shell does. */
-function unquote(word: string, lookup: Lookup): string {
-  return word.replace(/'([^']*)'|"((?:\\[^]|[^"\\])*)"|[^"']+/g, (plain, single?: string, double?: string) =>
-    single ?? (double === undefined ? expand(plain, lookup) : expand(double, lookup, quotedEscapes)));
-}
+  /** Consumes the text that matches at the current position, and returns it or the pattern's group. */
+  #take(pattern: RegExp): string | undefined {
+    pattern.lastIndex = this.#position;
+    const match = pattern.exec(this.#text);
+    if (!match) return undefined;
+    this.#position = pattern.lastIndex;
+    return match[1] ?? match[0];
+  }
 
-const quotedEscapes: Variables = { n: "\n", r: "\r", t: "\t", '"': '"', "\\": "\\", $: "$", "`": "`", "\n": "" };
+  #lineAt(position: number): string {
+    const end = this.#text.indexOf("\n", position);
+    return this.#text.slice(position, end < 0 ? undefined : end);
+  }
 
-/** Replaces escapes, $NAME, ${NAME}, ${NAME:-default} and ${NAME:+other}. */
-function expand(text: string, lookup: Lookup, escapes: Variables = { $: "$" }): string {
-  const reference = /\\([^])|\$([A-Za-z_]\w*)|\$\{(\w+)(?:(:?)([-+?])((?:\$\{[^}]*\}|[^}])*))?\}/g;
-  return text.replace(reference, (whole, ...groups: (string | undefined)[]) => {
-    const [escaped, bare, braced, colon, operator, operand = ""] = groups;
-    if (escaped !== undefined) return escapes[escaped] ?? whole;
-    const name = bare ?? braced ?? "";
-    const value = lookup(name);
-    const isSet = colon ? Boolean(value) : value !== undefined;
-    if (operator === "+") return isSet ? expand(operand, lookup, escapes) : "";
-    if (operator === "-" && !isSet) return expand(operand, lookup, escapes);
-    return value ?? (/[a-z]/.test(name) ? whole : ""); // in lowercase, it may be part of a password
-  });
+  #fail(name: string, problem: string): void {
+    if (this.#file.errors.has(name)) return;
+    const line = this.#text.slice(0, this.#start).split("\n").length;
+    this.#file.errors.set(name, `line ${line} ${problem}`);
+  }
+
+  /** Resumes after the statement's first line, so that a stray quote does not hide the following lines. */
+  #skipInvalid(problem: string): void {
+    const source = this.#lineAt(this.#start);
+    this.#position = this.#start + source.length;
+    if (source.startsWith("//")) return; // meant as a comment
+    for (const [, name = ""] of source.matchAll(dotenvSyntax.mention)) this.#fail(name, problem);
+  }
+
+  #statement(): void {
+    const first = this.#text.slice(this.#text.lastIndexOf("\n", this.#position) + 1, this.#position).trim() === "";
+    const line = this.#lineAt(this.#position);
+    const [head = "", value] = line.replace(dotenvSyntax.export, "").split(/[=:]([^]*)/);
+    const named = value !== undefined && dotenvSyntax.name.test(head.trim());
+    const last = this.#position + line.length === this.#text.length;
+    const bare = value === undefined && dotenvSyntax.name.test(head) && (last || (first && !head.trim().includes(" ")));
+    if (!first && !named && !bare) { // as in A="1" 2
+      this.#file.values.delete(this.#name);
+      throw new InvalidLine(this.#spansAssignments() ? openQuote : noAssignment);
+    }
+    this.#start = this.#position;
+    if (bare) { // in Docker, a name without a value defers to the environment
+      this.#name = head.trim().split(" ")[0] ?? "";
+      this.#position += line.length;
+      return;
+    }
+    if (!named) throw new InvalidLine(noAssignment);
+    this.#position += line.length - value.length;
+    this.#assign(head.trim().split(/\s+/));
+  }
+
+  #assign(words: string[]): void {
+    this.#name = words.at(-1) ?? "";
+    let value: string;
+    try {
+      value = this.#value();
+    } finally {
+      const problem = this.#expander.takeProblem();
+      if (problem) this.#fail(this.#name, problem);
+    }
+    if (words.length > 1) { // as in "setenv NAME=value" or "NAME ws://host"
+      this.#ignored.push(...words.filter((word) => word.startsWith("MPREG_")));
+      return;
+    }
+    if (value.length > maxDotenvValue) throw new InvalidLine(`expands to more than ${maxDotenvValue} bytes`);
+    this.#file.values.set(this.#name, value);
+  }
+
+  #value(): string {
+    const spaced = this.#take(dotenvSyntax.space);
+    const next = this.#text[this.#position];
+    if (next === '"' || next === "'") return this.#word();
+    if (spaced && next === "#") {
+      this.#position += this.#lineAt(this.#position).length;
+      return "";
+    }
+    return this.#expander.expand(this.#unquoted(), plainEscapes);
+  }
+
+  /** Reads up to a comment or the end of the line. A backslash continues it, unless it ends a Windows path. */
+  #unquoted(): string {
+    let whole = "";
+    for (;;) {
+      const line = this.#lineAt(this.#position);
+      this.#position += line.length;
+      const code = line.replace(/(\s)#[^]*/, "$1");
+      const following = this.#lineAt(this.#position + 1).trim();
+      if (!code.endsWith("\\") || following === "" || following.startsWith("#") || dotenvSyntax.assignment.test(following)) {
+        return (whole + code).trimEnd();
+      }
+      whole += code.slice(0, -1);
+      this.#position++;
+      this.#take(dotenvSyntax.space);
+    }
+  }
+
+  /** Joins quoted and unquoted parts up to the next white space, as a shell does. */
+  #word(): string {
+    let word = this.#part();
+    if (word === undefined) throw new InvalidLine(openQuote);
+    while (this.#take(dotenvSyntax.wordEnd) === undefined) {
+      const part = this.#part();
+      if (part === undefined && this.#spansAssignments()) throw new InvalidLine(openQuote); // as after A="C:\data\"
+      word += part ?? this.#text.charAt(this.#position++); // as in "node"'s
+    }
+    return word;
+  }
+
+  /** Returns undefined for an unterminated quote. */
+  #part(): string | undefined {
+    const single = this.#take(dotenvSyntax.single);
+    if (single !== undefined) return single.replaceAll("\\'", "'");
+    const double = this.#take(dotenvSyntax.double);
+    if (double !== undefined) return this.#expander.expand(double, quotedEscapes);
+    const bare = this.#take(dotenvSyntax.bare);
+    return bare === undefined ? undefined : this.#expander.expand(bare, bareEscapes);
+  }
+
+  #spansAssignments(): boolean {
+    return dotenvSyntax.quotedAssignment.test(this.#text.slice(this.#start, this.#position));
+  }
 }

@@ -93,21 +93,11 @@ test(".env and the token file apply only without a URL, and the environment wins
   assert.match((await failure(client(t).call("f"))).message, /cannot get a token: ENOENT.*missing/);
 });
 
-test(".env has the syntax that nodes accept", async (t) => {
+test("a line of .env that cannot be resolved fails a call only if its variable is needed", async (t) => {
   const node = await fakeNode(t);
-  environment(t, {}, { MPREG_URL: node.url, SEED: "db1", EMPTY: "" });
-  for (const [text, want] of [
-    ["export MPREG_TOKEN = a b   # comment", "a b"],
-    ["MPREG_TOKEN=a#b", "a#b"],
-    ["MPREG_TOKEN='$SEED \\n' # comment", "$SEED \\n"],
-    ['MPREG_TOKEN="ws://$SEED\\t\\"\\$SEED":1', 'ws://db1\t"$SEED:1'],
-    ["A=x\r\nMPREG_TOKEN=${A}${EMPTY:-y}${EMPTY-n}${SEED:+z}$UNSET$word\r\n", "xyz$word"],
-    ["MPREG_TOKEN=a,\\\n  b\n", "a,b"],
-    ["MPREG_TOKEN=C:\\dir\\\nOTHER=1", "C:\\dir\\"],
-    ['MPREG_TOKEN=old\n[section]\nMPREG_TOKEN=new\n#MPREG_TOKEN=no\nKEY="\nMPREG_TOKEN=quoted\n"', "new"],
-    [Buffer.from("\ufeffMPREG_TOKEN=wide\r\n", "utf16le"), "wide"],
-  ]) {
-    writeFileSync(".env", text);
-    assert.equal(await presented(node, client(t)), want);
-  }
+  environment(t, { ".env": "MPREG_TOKEN='secret\nMPREG_URL=ws://$HOST:1\n" }, {});
+  assert.match((await failure(client(t).call("f"))).message, /MPREG_URL in .env: line 2 refers to an unset variable/);
+  process.env.MPREG_URL = node.url;
+  assert.match((await failure(client(t).call("f"))).message, /MPREG_TOKEN in .env: line 1 has an unterminated quote$/);
+  assert.equal(await presented(node, client(t, undefined, { token: "option" })), "option");
 });

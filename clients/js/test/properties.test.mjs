@@ -158,17 +158,27 @@ property("quoted values survive a .env file", (random) => {
   const want = {};
   const lines = random.list(4, () => {
     const [name, value] = [random.pick([..."ABC"]), random.text()];
-    const quoted = random.pick([`'${value.replaceAll("'", `'"'"'`)}'`, `"${value.replace(/["\\$]/g, "\\$&")}"`]);
+    const [single, double] = [`'${value.replaceAll("'", `'"'"'`)}'`, `"${value.replace(/["\\$]/g, "\\$&")}"`];
+    const quoted = value.includes("\\") ? double : random.pick([single, double]); // \' may be an apostrophe
     want[name] = value;
     return [`${random.pick(["", "export "])}${name}=${quoted}${random.pick(["", " # c"])}`, random.pick(["", "[section]", `#${random.text().replaceAll("\n", "")}`])];
   });
   const text = lines.flat().join(random.pick(["\n", "\r\n"]));
-  assert.deepEqual(parseDotenv(random.pick([Buffer.from(text), Buffer.from(`\ufeff${text}`, "utf16le")]), {}), want);
+  const { values } = parseDotenv(random.pick([Buffer.from(text), Buffer.from(`\ufeff${text}`, "utf16le")]), {});
+  assert.deepEqual(Object.fromEntries(values), want);
+});
+
+test("the .env reader agrees with the vectors that it shares with the other languages", () => {
+  const vectors = JSON.parse(readFileSync(new URL("../../../internal/config/dotenv/testdata/vectors.json", import.meta.url)));
+  for (const { text, hex, values, errors = [] } of vectors) {
+    const file = parseDotenv(hex ? Buffer.from(hex, "hex") : Buffer.from(text), { SET: "of the environment" });
+    assert.deepEqual([Object.fromEntries(file.values), [...file.errors.keys()]], [values, errors], text ?? hex);
+  }
 });
 
 property("no .env text changes an earlier line", (random) => {
   const rest = random.list(9, () => random.text([...words, "B=", "\nB=", "${", ":-", ":?", "}"])).join("");
-  assert.equal(parseDotenv(Buffer.from(`FIRST=1\n${rest}`), {}).FIRST, "1");
+  assert.equal(parseDotenv(Buffer.from(`FIRST=1\n${rest}`), {}).values.get("FIRST"), "1");
 });
 
 property("a list of URLs splits into them", (random) => {

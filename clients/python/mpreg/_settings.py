@@ -98,20 +98,21 @@ class _Environment:
     """The process's variables, which override those of .env in the working directory."""
 
     def __init__(self) -> None:
-        self._file: dict[str, str | None] = {}
+        self._file = _dotenv.File()
         if os.environ.get("MPREG_SUPERVISED"):  # the node has set everything, and the file is its own
             return
         try:
             if (path := Path(".env")).is_file():
-                self._file = _dotenv.parse(_dotenv.read_text(path))
+                self._file = _dotenv.parse(_dotenv.read_text(path), os.environ)
         except OSError as failure:
+            if "MPREG_URL" not in os.environ:  # the file may name another node than the default
+                raise not_executed(INVALID_ARGUMENT, f"cannot read .env: {failure}") from failure
             log.warning("ignoring .env: %s", failure)
 
     def get(self, name: str) -> str:
-        value = os.environ.get(name, self._file.get(name, ""))
-        if value is None:
-            raise not_executed(INVALID_ARGUMENT, f"cannot parse the value of {name} in .env")
-        return value.strip()
+        if name not in os.environ and (problem := self._file.errors.get(name)):
+            raise not_executed(INVALID_ARGUMENT, f"cannot use {name} in .env: {problem}")
+        return os.environ.get(name, self._file.values.get(name, "")).strip()
 
 
 def _path(name: str) -> Path | None:

@@ -10,13 +10,12 @@ import pathlib
 import ssl
 import tempfile
 import time
-import unittest
 from unittest import mock
 
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _addresses, _dialer, _dotenv, _token, _transport
+from mpreg import _addresses, _dialer, _token, _transport
 from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
@@ -212,24 +211,3 @@ class EnvironmentTest(AsyncCase):
             self.assertIn(name, (await self.fails(self.cluster().call("f"), mpreg.INVALID_ARGUMENT, "no")).message)
         self.write(".env", 'MPREG_TOKEN="unterminated\n')
         self.assertRaisesRegex(mpreg.Error, "MPREG_TOKEN in .env", mpreg.Cluster)
-
-
-class DotenvTest(unittest.TestCase):
-    def test_syntax(self):
-        for text, want in [
-            ("A=b c  # comment", "b c"),
-            ("A=b#c", "b#c"),
-            ("A= # comment", ""),
-            ("# A=1\n[section]\nexport A = 'node $1' # c\n;A=2", "node $1"),
-            ('A="ws://$SEED":6747', "ws://seed:6747"),
-            ('A="a\\n\\"b\\$SEED\\q\nc"', 'a\n"b$SEED\\q\nc'),
-            ("B=1\nA=${B}${UNSET:-2}${B:+3}${UNSET}$word\\$B", "123$word$B"),
-            ("A=${UNSET:?needed}", None),
-            ("A=a,\\\n  b", "a,b"),
-            ("A=C:\\certs\\\nB=1", "C:\\certs\\"),
-            ("B='open\nA=1\nA=2", "2"),
-            ('B="x\nA=inside"\n', "absent"),
-            ('A="1" 2', None),
-        ]:
-            with self.subTest(text), mock.patch.dict(os.environ, {"SEED": "seed"}, clear=True):
-                self.assertEqual(_dotenv.parse(text).get("A", "absent"), want)

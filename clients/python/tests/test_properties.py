@@ -258,16 +258,17 @@ class SettingsTest(unittest.TestCase):
             name, value = rng.choice("ABC"), text(rng)
             single = "'" + value.replace("'", "'\"'\"'") + "'"
             double = '"' + "".join("\\" + c if c in '"\\$' else c for c in value) + '"'
-            line = f"{name}={rng.choice([single, double])}"
+            quoted = double if "\\" in value else rng.choice([single, double])  # \' may be an apostrophe
+            line = f"{name}={quoted}"
             lines.append(rng.choice([line, f"export {line}", f"{line} # comment"]))
             lines.append(rng.choice(["", "[section]", "#" + text(rng).replace("\n", "")]))
             want[name] = value
-        self.assertEqual(_dotenv.parse("\n".join(lines)), want)
+        self.assertEqual(_dotenv.parse("\n".join(lines), {}).values, want)
 
     @for_all
     def test_no_dotenv_text_changes_an_earlier_line(self, rng):
         rest = "".join(text(rng, [*WORDS, "B=", "\nB=", "${", ":-", ":?", "}"]) for _ in range(9))
-        self.assertEqual(_dotenv.parse(f"FIRST=1\n{rest}")["FIRST"], "1")
+        self.assertEqual(_dotenv.parse(f"FIRST=1\n{rest}", {}).values["FIRST"], "1")
 
     @for_all
     def test_a_list_of_urls_splits_into_them(self, rng):

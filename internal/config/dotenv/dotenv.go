@@ -44,6 +44,7 @@ type Kind int
 // Kinds in order of increasing severity.
 const (
 	harmless    Kind = iota // the value is usable
+	Ignored                 // the line names the variable, but sets nothing
 	Unset                   // the value refers to an unset variable
 	Required                // like Unset, but ${NAME:?message} requires the variable
 	Undecodable             // the value is in a legacy code page, or refers to one that is; it is kept as it is
@@ -162,8 +163,10 @@ func (p *parser) statement() (problem string) {
 	if problem != "" {
 		return problem
 	}
-	if len(words) > 1 { // as in "setenv NAME=value"
-		p.note(harmless, "has more than one word before the = sign, so it sets nothing")
+	if len(words) > 1 { // as in "setenv NAME=value" or "NAME ws://host"
+		for _, p.name = range words {
+			p.note(Ignored, "has more than one word before the = sign, so it sets nothing")
+		}
 		return ""
 	}
 	return p.set(value)
