@@ -30,7 +30,12 @@ func decodeAttached(message []byte) (attached, error) {
 			got.Values[fmt.Sprintf(format, args...)] = hex.EncodeToString(cborext.AppendUnmarked(nil, v.Bytes()))
 		}
 	}
-	if wire.Sniff(message).Role == wire.RoleInternalAnswer {
+	switch wire.Sniff(message).Role {
+	case wire.RoleInput:
+		item, err := wire.DecodeAttachedInputMessage(message)
+		note(item, "/item")
+		return got, err
+	case wire.RoleInternalAnswer:
 		r, err := wire.DecodeAttachedWorkerResponse(message)
 		if err == nil {
 			note(r.Value, "/%s", map[bool]string{false: "answer", true: "item"}[r.Item])

@@ -24,7 +24,7 @@ func AppendRequest(dst []byte, r *Request) ([]byte, error) {
 		}
 	}
 	dst = append(dst, ']')
-	if r.hasCommandOptions() {
+	if r.hasCommandOptions() || r.Input() != nil {
 		if r.Refs != RefsExplicit {
 			return nil, errorf(rpcerr.InvalidRequest, "command options require explicit references in JSON")
 		}
@@ -94,12 +94,16 @@ func appendCommand(dst []byte, c *Command) ([]byte, error) {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
+		if InputOf(arg) != nil {
+			dst = append(dst, "null"...)
+			continue
+		}
 		var err error
 		if dst, err = appendValue(dst, arg); err != nil {
 			return nil, c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode args[%d] as JSON: %v", i, err))
 		}
 	}
-	dst = append(dst, ']')
+	dst = appendInputPosition(append(dst, ']'), c.Args)
 	if len(c.Kwargs) > 0 {
 		dst = append(dst, `,"kwargs":{`...)
 		for i, key := range sortedKeys(c.Kwargs) {

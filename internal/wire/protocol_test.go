@@ -42,6 +42,12 @@ func TestProtocolExamples(t *testing.T) {
 			answered[compact(string(v.Message))] = true
 		}
 	}
+	for _, file := range []string{"pull.json", "input.json", "input_end.json"} { // either side sends them
+		for _, v := range vectors[vector](t, file) {
+			sent[compact(string(v.Message))] = true
+			answered[compact(string(v.Message))] = true
+		}
+	}
 	examples := 0
 	for line := range strings.Lines(specification(t)) {
 		line = strings.TrimSpace(line)

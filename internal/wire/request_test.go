@@ -19,7 +19,7 @@ func TestRequestVectors(t *testing.T) {
 	type command struct {
 		Name    string              `json:"name"`
 		Fun     string              `json:"fun"`
-		Args    []string            `json:"args"`
+		Args    []vectorValue       `json:"args"`
 		Kwargs  map[string]string   `json:"kwargs"`
 		Locs    []string            `json:"locs"`
 		Refs    map[string][]string `json:"refs"`
@@ -58,7 +58,7 @@ func TestRequestVectors(t *testing.T) {
 		for _, c := range in.Cmds {
 			cmd := wire.Command{Name: c.Name, Function: c.Fun, Kwargs: raws(c.Kwargs), Locs: c.Locs, Options: c.Options.options()}
 			for _, arg := range c.Args {
-				cmd.Args = append(cmd.Args, raw(arg))
+				cmd.Args = append(cmd.Args, arg.Value)
 			}
 			for place, ref := range c.Refs {
 				cmd.Refs = append(cmd.Refs, wire.Ref{Pointer: place, Command: ref[0], Path: ref[1:]})

@@ -128,7 +128,7 @@ func TestWorkerCallVectors(t *testing.T) {
 		in := load[struct {
 			U           string            `json:"u"`
 			Command     string            `json:"command"`
-			Args        []string          `json:"args"`
+			Args        []vectorValue     `json:"args"`
 			Kwargs      map[string]string `json:"kwargs"`
 			Locs        []string          `json:"locs"`
 			OfferLocs   []string          `json:"offer_locs"`
@@ -146,7 +146,7 @@ func TestWorkerCallVectors(t *testing.T) {
 			Window: in.Window, WindowBytes: in.WindowBytes,
 		}
 		for _, arg := range in.Args {
-			c.Args = append(c.Args, raw(arg))
+			c.Args = append(c.Args, arg.Value)
 		}
 		got, err := wire.AppendWorkerCall(nil, c)
 		if err != nil {
