@@ -67,6 +67,7 @@ func (p *rawPeer) count(kind wire.FrameKind, id uint64) int64 {
 // again after its first item.
 type inputNode struct {
 	*rawPeer // a client
+	network  testkit.Network
 	started  chan struct{}
 	resume   chan struct{}
 	read     chan testkit.Outcome[[]string]
@@ -78,9 +79,17 @@ func onInputNode(t *testing.T, test func(t *testing.T, n *inputNode)) {
 }
 
 func newInputNode(t *testing.T, cfg mpreg.Config) *inputNode {
+	n := serveInputNode(t, cfg)
+	n.rawPeer = dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: n.network.Dial})
+	n.greet(clientHello())
+	return n
+}
+
+// serveInputNode returns an inputNode without a client.
+func serveInputNode(t *testing.T, cfg mpreg.Config, opts ...mpreg.ServerOption) *inputNode {
 	n := &inputNode{started: make(chan struct{}, 1), resume: make(chan struct{}, 2), read: make(chan testkit.Outcome[[]string], 1)}
-	network := testkit.NewNetwork("node")
-	s := testkit.Serve(t, cfg, mpreg.WithListener(network["node"]))
+	n.network = testkit.NewNetwork("node")
+	s := testkit.Serve(t, cfg, append(opts, mpreg.WithListener(n.network["node"]))...)
 	s.MustRegister("read", func(ctx context.Context, in iter.Seq2[string, error]) int {
 		pause := func() {
 			select {
@@ -102,8 +111,6 @@ func newInputNode(t *testing.T, cfg mpreg.Config) *inputNode {
 		n.read <- read
 		return len(read.Value)
 	})
-	n.rawPeer = dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
-	n.greet(clientHello())
 	return n
 }
 
