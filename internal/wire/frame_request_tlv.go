@@ -37,6 +37,7 @@ const (
 	tagLeaseUpdate    = 27
 	tagCallerKey      = 29
 	tagNesting        = 31
+	tagCrashes        = 33
 )
 
 // TLV tags of results.
@@ -125,7 +126,8 @@ func btoi(b bool) int {
 func (r *Request) execOptionCount() int {
 	return len(r.Splices) + btoi(r.Stream) + btoi(r.Events) + btoi(r.WaitForRoute) + btoi(r.Hedge) +
 		btoi(r.LeaseThreshold > 0) + btoi(r.MayHaveRun) + btoi(r.KeyHash != 0) + btoi(r.callOptions() != nil) + btoi(r.sharded()) +
-		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.Nesting != nil)
+		btoi(r.Chain) + btoi(r.Attachments) + btoi(r.AuthorizedLocs != nil) + btoi(r.leaseUpdate() != nil) + btoi(r.Nesting != nil) +
+		btoi(r.Crashes != Crashes{})
 }
 
 // sharded reports whether r is a CALL for one shard of a fan-out.
@@ -173,6 +175,9 @@ func (f *Frame) execOptionTLVs(r *Request) error {
 	}
 	if r.MayHaveRun {
 		f.numbersTLV(tagMayHaveRun)
+	}
+	if r.Crashes != (Crashes{}) {
+		f.numbersTLV(tagCrashes, uint64(r.Crashes.Count), uint64(btoi(r.Crashes.Hedged)))
 	}
 	if r.sharded() {
 		f.numbersTLV(tagSharded)
@@ -256,6 +261,7 @@ var tagNames = [...]string{
 	tagChain: "chain", tagAttachments: "attachments", tagAuthorizedLocs: "authorized_locs", tagLeaseUpdate: "lease_update",
 	tagCallerKey: "caller_key",
 	tagNesting:   "nesting",
+	tagCrashes:   "crashes",
 }
 
 // requestTLVs reads the optional fields of a request.
@@ -380,6 +386,9 @@ func (d *frameReader) execOption(r *Request, tag uint64, field string) {
 		r.Chain = true
 	case tagMayHaveRun:
 		r.MayHaveRun = true
+	case tagCrashes:
+		r.Crashes.Count = uint8(d.uvarintMax(field, math.MaxInt8))
+		r.Crashes.Hedged = d.uvarintMax(field, 1) == 1
 	case tagSharded:
 		if d.kind != KindCall || len(r.Commands[0].Locs) == 0 {
 			d.fail(field, "is valid only in a CALL with locs")

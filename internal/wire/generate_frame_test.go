@@ -146,6 +146,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	if c := &r.Commands[0]; r.IsCall() && len(c.Locs) > 0 {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}
+	r.Crashes = wire.Crashes{Count: rapid.Uint8Max(2).Draw(t, "crashes"), Hedged: rapid.Bool().Draw(t, "hedged")}
 	r.KeyHash = rapid.Uint64().Draw(t, "key_hash")
 	for range rapid.SampledFrom([]int{0, 0, 0, 1, 200, wire.MaxCallDepth + 1}).Draw(t, "depth") {
 		r.Nesting = r.Nesting.Enter("f")

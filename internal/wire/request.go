@@ -108,6 +108,9 @@ type Request struct {
 	// idempotent function may run it.
 	MayHaveRun bool `json:"-"`
 
+	// Crashes limits the workers that a forwarded command may cost.
+	Crashes Crashes `json:"-" validate:"-"`
+
 	// CallerKey tells the senders of forwarded requests apart, so that the receiver can be fair to them. It may be 0.
 	CallerKey uint32 `json:"-"`
 
