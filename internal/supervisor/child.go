@@ -4,151 +4,225 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
-	"net"
+	"os/exec"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/supervisor/process"
 	"github.com/mpreg/mpreg/internal/worker"
 )
 
-// closeDelay is how long the connections of an exited process may stay open. Its last responses may
-// still be unread, but a descendant that left its process group could hold a socket forever.
-const closeDelay = time.Second
+const (
+	// gracePeriod is how long a process may take to exit after its standard input was closed.
+	gracePeriod = 5 * time.Second
 
-var errExited = errors.New("worker process exited")
+	// pollPeriod is how often a replacement checks its progress. Notifications would cost every call.
+	pollPeriod = 25 * time.Millisecond
+)
+
+var errNeverRegistered = errors.New("it had not registered any function")
+
+// A role says which calls a child gets.
+type role int
+
+const (
+	active  role = iota
+	standby      // it is to replace another, and gets only the calls for which no active one has a free slot
+	retired      // it gets no new calls, and is stopped after its last one
+)
 
 // child is one run of a worker process. It is safe for concurrent use.
 type child struct {
-	spec processSpec
+	env         *environment
+	spec        *processSpec
+	succession  *worker.Succession
+	connections connections
+	started     time.Time
+	name        string
+	pid         int // 0 if the process could not start
 
-	mu          sync.Mutex
-	connections map[*connection]*worker.Worker // the worker is nil until it registers functions
-	loaded      bool                           // it has registered functions at least once
-	exited      bool
+	retiring chan struct{} // closed when the role becomes retired
+	done     chan struct{} // closed when the process has ended, and its connections too
+	exit     exit          // set before done is closed
+
+	mu           sync.Mutex // held while the workers are made to match the role
+	role         role
+	registration registration
 }
 
-// connection is a connection that presented the token of a child.
-type connection struct {
-	socket net.Conn
-	closed chan struct{} // closed when its session has ended
-
-	// These belong to the goroutine of child.watch.
-	lastReceived time.Time
-	silence      silence
-}
-
-func newChild(spec processSpec) *child {
-	return &child{spec: spec, connections: make(map[*connection]*worker.Worker)}
-}
-
-// connect adds a connection. It reports false if the process has exited.
-func (c *child) connect(conn *connection) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, known := c.connections[conn]; !known && !c.exited {
-		c.connections[conn] = nil
+// startChild starts a process. If that fails, the child is done at once.
+func startChild(env *environment, spec *processSpec, succession *worker.Succession, as role) *child {
+	c := &child{
+		env: env, spec: spec, succession: succession, started: time.Now(), role: as,
+		retiring: make(chan struct{}), done: make(chan struct{}),
 	}
-	return !c.exited
+	token := env.gateway.issue(c)
+	p, err := c.start(spec.command(), token)
+	if err != nil {
+		c.finish(token, err)
+		return c
+	}
+	c.pid = p.PID()
+	env.running.Go(func() { c.finish(token, c.run(p)) })
+	return c
+}
+
+func (c *child) start(cmd *exec.Cmd, token string) (*process.Process, error) {
+	if cmd == nil {
+		return nil, errors.New("command function returned nil")
+	}
+	node := c.env.node
+	c.name = process.Name(cmd)
+	cmd.Env = config.WorkerEnv(cmd.Env, c.env.gateway.url, token, node.Config.ClusterID)
+	return process.Start(cmd, node.Log.With("worker", c.name))
+}
+
+// run returns the result of [process.Process.Wait]. It ends the process if that hangs or is no longer needed.
+func (c *child) run(p *process.Process) error {
+	running, exited := context.WithCancel(context.Background())
+	var watchers sync.WaitGroup
+	watchers.Go(func() {
+		cfg := &c.env.node.Config
+		cpu := func() (time.Duration, bool) { return process.CPUTime(c.pid) }
+		log := c.env.node.Log.With("worker", c.name, "pid", c.pid)
+		if err := c.connections.watch(running, log, timing{cfg.PingInterval, cfg.PingTimeout}, cpu); err != nil {
+			p.Kill(err)
+		}
+	})
+	select {
+	case <-p.Exited():
+	case <-c.env.stopping.Done():
+	case <-c.retiring:
+		c.drain(p)
+	}
+	grace, cancel := context.WithTimeout(c.env.killed, gracePeriod)
+	defer cancel()
+	p.Stop(grace)
+	exited()
+	watchers.Wait()
+	return p.Wait()
+}
+
+// drain waits until no caller waits for a retired process. Closing its standard input is no substitute,
+// because a worker may then exit at once.
+func (c *child) drain(p *process.Process) {
+	if _, loaded := c.connections.registered(); !loaded {
+		p.Kill(errNeverRegistered)
+		return
+	}
+	ticker := time.NewTicker(pollPeriod)
+	defer ticker.Stop()
+	for slices.ContainsFunc(c.connections.workers(), (*worker.Worker).Awaited) {
+		select {
+		case <-ticker.C:
+		case <-p.Exited():
+			return
+		case <-c.env.stopping.Done():
+			return
+		}
+	}
+}
+
+// finish records the end of the process.
+func (c *child) finish(token string, err error) {
+	c.exit = exit{pid: c.pid, at: time.Now(), err: err}
+	c.env.gateway.revoke(token)
+	c.connections.close()
+	close(c.done)
 }
 
 // register records that a connection has registered functions.
 func (c *child) register(conn *connection, w *worker.Worker) {
 	c.mu.Lock()
-	c.connections[conn], c.loaded = w, true
-	c.mu.Unlock()
+	defer c.mu.Unlock()
+	c.connections.register(conn, w)
+	switch c.role {
+	case retired:
+		c.succession.Withdraw(w)
+		return
+	case standby:
+		w.SetUnresponsive(true)
+	case active:
+	}
+	c.succession.Add(w)
+	c.registration.record(len(c.offers()))
 	if c.spec.registered != nil {
 		c.spec.registered()
 	}
 }
 
-func (c *child) disconnect(conn *connection) {
+// offers returns the names of the functions that the process provides, by an ID that includes their locs.
+func (c *child) offers() map[string]string { return c.succession.Offers(c.connections.workers()) }
+
+// registered returns the history of the process's registrations.
+func (c *child) registered() registration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.connections, conn)
+	return c.registration
 }
 
-// workers returns the connections that have registered functions, and whether any ever has.
-func (c *child) workers() (workers map[*connection]*worker.Worker, loaded bool) {
+// succeed makes a standby active, with the keys of old.
+func (c *child) succeed(old *child) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	workers = maps.Clone(c.connections)
-	maps.DeleteFunc(workers, func(_ *connection, w *worker.Worker) bool { return w == nil })
-	return workers, c.loaded
+	c.role = active
+	c.succession.HandOver(old.connections.workers(), c.connections.workers())
 }
 
-// watch returns an error if the process hangs before ctx is done. A process that has never registered
-// functions is loading, however long that takes.
-func (c *child) watch(ctx context.Context, log *slog.Logger, t timing, cpu cpuMeter) error {
-	if !t.enabled() {
-		return nil
-	}
-	ticker := time.NewTicker(t.period())
-	defer ticker.Stop()
-	var disconnected silence
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
-		meter := sync.OnceValues(cpu)
-		workers, loaded := c.workers()
-		if len(workers) > 0 || !loaded {
-			disconnected = silence{}
-		} else if err := disconnected.extendDisconnected(t, meter); err != nil {
-			return err
-		}
-		for conn, w := range workers {
-			if err := conn.check(w, log, t, meter); err != nil {
-				w.Abort(err)
-				return err
-			}
-		}
-	}
-}
-
-// check returns an error if the worker is hung. One that may only be busy keeps its calls, but gets new
-// ones only if no other worker can take them.
-func (conn *connection) check(w *worker.Worker, log *slog.Logger, t timing, meter cpuMeter) error {
-	before := conn.silence
-	if last := w.LastReceived(); !last.Equal(conn.lastReceived) {
-		conn.lastReceived, conn.silence = last, silence{}
-	} else if err := conn.silence.extend(t, meter, w.PendingCalls); err != nil {
-		return err
-	}
-	switch now := conn.silence; {
-	case now.overdue && !before.overdue:
-		w.SetUnresponsive(true)
-		log.Warn("worker process is not responding; preferring other workers", "for", now.length, "calls", len(now.calls))
-	case before.overdue && !now.overdue:
-		w.SetUnresponsive(false)
-		log.Info("worker process is responding again", "for", before.length)
-	}
-	return nil
-}
-
-// closeConnections ends the connections of a process that has exited.
-func (c *child) closeConnections() {
+// retire gives the process no more calls, and ends it after the running ones. It must be called only once.
+func (c *child) retire() {
 	c.mu.Lock()
-	c.exited = true
-	connections := maps.Clone(c.connections)
-	c.mu.Unlock()
-	for _, w := range connections {
-		if w != nil {
-			w.SetUnresponsive(true)
+	defer c.mu.Unlock()
+	c.role = retired
+	for _, w := range c.connections.workers() {
+		c.succession.Withdraw(w)
+	}
+	close(c.retiring)
+}
+
+// stuckFunction returns a function whose slots are all held by calls that were canceled at least age ago, or "".
+func (c *child) stuckFunction(age time.Duration) string {
+	for _, w := range c.connections.workers() {
+		if name := w.StuckFunction(age); name != "" {
+			return name
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), closeDelay)
-	defer cancel()
-	for conn, w := range connections {
-		select {
-		case <-conn.closed:
-		case <-ctx.Done():
-			if w != nil {
-				w.Abort(errExited)
-			}
-			_ = conn.socket.Close()
-		}
+	return ""
+}
+
+// logExit logs why a child that is done has ended.
+func (c *child) logExit(level slog.Level, message string, attrs ...any) {
+	all := []any{"worker", c.name}
+	if c.pid != 0 {
+		all = append(all, "pid", c.pid)
 	}
+	all = append(all, "err", c.exit.reason(), "for", c.exit.at.Sub(c.started))
+	c.env.node.Log.Log(context.Background(), level, message, append(all, attrs...)...)
+}
+
+// exit is the end of a process.
+type exit struct {
+	pid int
+	at  time.Time
+	err error // nil for exit status 0
+}
+
+var errCleanExit = errors.New("exit status 0")
+
+// reason is never nil.
+func (e exit) reason() error {
+	if e.err == nil {
+		return errCleanExit
+	}
+	return e.err
+}
+
+// level is that of the log record for an exit that the node has asked for.
+func (e exit) level() slog.Level {
+	if e.err == nil {
+		return slog.LevelInfo
+	}
+	return slog.LevelWarn
 }

@@ -83,7 +83,7 @@ func TestTimingEnabled(t *testing.T) {
 func TestLoadingIsNotHung(t *testing.T) {
 	for loaded, want := range map[bool]error{false: nil, true: errHung} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newChild(processSpec{})
+			c := new(connections)
 			c.loaded = loaded
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()

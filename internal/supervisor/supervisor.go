@@ -2,42 +2,31 @@ package supervisor
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"log/slog"
-	"net"
 	"net/http"
 	"os/exec"
+	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/session"
-	"github.com/mpreg/mpreg/internal/supervisor/process"
 	"github.com/mpreg/mpreg/internal/worker"
 )
 
-// gracePeriod is how long processes may take to exit after Stop.
-const gracePeriod = 5 * time.Second
-
 // Supervisor runs the worker processes of a node.
 type Supervisor struct {
-	node   *nodestate.State
-	accept AcceptFunc
+	node     *nodestate.State
+	sessions Sessions
+	replacer *replacer
 
 	mu       sync.Mutex
-	pending  []processSpec // started once the node is serving
-	pool     *process.Pool // nil until the first process starts
-	server   *http.Server
-	serving  sync.WaitGroup
-	url      string
+	pending  []*processSpec // started once the node is serving
+	env      *environment   // nil until the first process starts
+	slots    []*slot
 	stopped  bool
-	tokens   map[string]*child // of each running process
-	loading  int               // specs added before the node was serving, of which no process has registered yet
-	onLoaded func()            // may be nil
+	loading  int    // specs added before the node was serving, of which no process has registered yet
+	onLoaded func() // may be nil
 }
 
 // processSpec describes a set of identical processes.
@@ -48,13 +37,25 @@ type processSpec struct {
 	registered func() // called when a process has registered functions; may be nil
 }
 
-// AcceptFunc serves a worker's websocket, whose token it checks with lookup. It calls registered when
-// the worker has registered functions.
-type AcceptFunc func(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func(*worker.Worker))
+// environment is what all slots and children share.
+type environment struct {
+	node    *nodestate.State
+	gateway *gateway
+	running sync.WaitGroup // their goroutines
+
+	stopping, killed context.Context // processes are asked to exit, and are killed
+	stop, kill       context.CancelFunc
+}
+
+// Sessions is the part of [session.Manager] that serves supervised workers.
+type Sessions interface {
+	AcceptSupervised(w http.ResponseWriter, r *http.Request, lookup session.TokenLookup, registered func(*worker.Worker))
+	NewSuccession() *worker.Succession
+}
 
 // New returns a supervisor without processes.
-func New(node *nodestate.State, accept AcceptFunc) *Supervisor {
-	return &Supervisor{node: node, accept: accept}
+func New(node *nodestate.State, sessions Sessions) *Supervisor {
+	return &Supervisor{node: node, sessions: sessions, replacer: newReplacer(node)}
 }
 
 // Add runs n processes whose offers get the additional locs. If the node is not serving yet, they
@@ -63,9 +64,9 @@ func (s *Supervisor) Add(n int, command func() *exec.Cmd, locs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || s.node.Draining() {
-		return errors.New("mpreg: Supervise: node is draining or stopped")
+		return fmt.Errorf("mpreg: Supervise: %w", errDraining)
 	}
-	spec := processSpec{count: n, command: command, locs: locs}
+	spec := &processSpec{count: n, command: command, locs: locs}
 	if s.node.Reached(nodestate.Serving) {
 		s.pending = append(s.pending, spec)
 		return s.startLocked()
@@ -112,118 +113,85 @@ func (s *Supervisor) Start() error {
 	return s.startLocked()
 }
 
+// Replace implements mpreg.Server.ReplaceWorkers.
+func (s *Supervisor) Replace(ctx context.Context) error {
+	switch {
+	case s.node.Draining():
+		return errDraining
+	case !s.node.Reached(nodestate.Serving):
+		return errors.New("node is not serving yet")
+	}
+	if err := s.Start(); err != nil { // the node is ready a moment before it starts its processes
+		return err
+	}
+	slots := s.allSlots()
+	if len(slots) == 0 {
+		return errors.New("node supervises no workers")
+	}
+	return s.replacer.replaceAll(ctx, slots)
+}
+
+func (s *Supervisor) allSlots() []*slot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.slots)
+}
+
 // Stop asks the processes to exit. Those that outlast the grace period are killed.
 func (s *Supervisor) Stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
-	if s.pool != nil {
-		s.pool.Stop(gracePeriod)
+	if s.env != nil {
+		s.env.stop()
 	}
 }
 
 // Wait waits for the processes to exit, killing them once ctx is done, and closes the listener. It
 // must follow Stop.
 func (s *Supervisor) Wait(ctx context.Context) {
-	if s.pool == nil {
+	if s.env == nil {
 		return
 	}
-	s.pool.Wait(ctx)
-	_ = s.server.Close()
-	s.serving.Wait()
+	defer s.env.kill()
+	defer context.AfterFunc(ctx, s.env.kill)()
+	s.env.running.Wait()
+	s.env.gateway.close()
 }
 
 // startLocked starts the pending processes.
 func (s *Supervisor) startLocked() error {
-	if len(s.pending) == 0 {
+	if len(s.pending) == 0 || s.stopped {
 		return nil
 	}
-	if s.pool == nil {
-		if err := s.listen(); err != nil {
+	if s.env == nil {
+		if err := s.openLocked(); err != nil {
 			return err
 		}
-		s.pool = process.New(s.node.Log)
 	}
 	for _, spec := range s.pending {
 		for range spec.count {
-			s.pool.Start(func() process.Run { return s.prepare(spec) })
+			slot := newSlot(s.env, spec, s.sessions.NewSuccession())
+			s.slots = append(s.slots, slot)
+			s.env.running.Go(slot.run)
 		}
 	}
 	s.pending = nil
 	return nil
 }
 
-// listen starts the loopback server that the processes connect to.
-func (s *Supervisor) listen() error {
-	l, err := new(net.ListenConfig).Listen(s.node.Context(), "tcp", "127.0.0.1:0")
+// openLocked prepares for the first process.
+func (s *Supervisor) openLocked() error {
+	gateway, err := listen(s.node, s.sessions)
 	if err != nil {
-		return fmt.Errorf("mpreg: node %s cannot listen for supervised workers: %w", s.node.Name(), err)
+		return err
 	}
-	s.url, s.tokens = "ws://"+l.Addr().String(), make(map[string]*child)
-	s.server = &http.Server{
-		Handler:           http.HandlerFunc(s.serveWorker),
-		ReadHeaderTimeout: s.node.Config.HandshakeTimeout,
-		BaseContext:       func(net.Listener) context.Context { return s.node.Context() },
-		ConnContext: func(ctx context.Context, socket net.Conn) context.Context {
-			return context.WithValue(ctx, socketKey{}, socket)
-		},
+	env := &environment{node: s.node, gateway: gateway}
+	env.stopping, env.stop = context.WithCancel(context.Background())
+	env.killed, env.kill = context.WithCancel(context.Background())
+	if s.node.Config.StuckWorkerTimeout > 0 {
+		env.running.Go(func() { s.replacer.watchStuck(env.stopping, s.allSlots) })
 	}
-	s.serving.Go(func() { _ = s.server.Serve(l) })
+	s.env = env
 	return nil
-}
-
-// socketKey is the context key of a request's net.Conn.
-type socketKey struct{}
-
-// serveWorker serves one connection to the loopback server.
-func (s *Supervisor) serveWorker(w http.ResponseWriter, r *http.Request) {
-	conn := &connection{closed: make(chan struct{})}
-	conn.socket, _ = r.Context().Value(socketKey{}).(net.Conn)
-	defer close(conn.closed)
-	var owner atomic.Pointer[child] // of the first valid token, without which a worker cannot register
-	s.accept(w, r, func(token string) ([]string, bool) {
-		c := s.lookup(token)
-		if c == nil {
-			return nil, false
-		}
-		owner.CompareAndSwap(nil, c)
-		return c.spec.locs, owner.Load() == c && c.connect(conn)
-	}, func(w *worker.Worker) { owner.Load().register(conn, w) })
-	if c := owner.Load(); c != nil {
-		c.disconnect(conn)
-	}
-}
-
-// lookup returns the running process that has token, or nil.
-func (s *Supervisor) lookup(token string) *child {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.tokens[token]
-}
-
-// prepare returns one run of a process, with a token that is valid until its cleanup.
-func (s *Supervisor) prepare(spec processSpec) process.Run {
-	cmd := spec.command()
-	if cmd == nil {
-		return process.Run{}
-	}
-	token, c := rand.Text(), newChild(spec)
-	s.mu.Lock()
-	s.tokens[token] = c
-	s.mu.Unlock()
-	cfg := &s.node.Config
-	cmd.Env = config.WorkerEnv(cmd.Env, s.url, token, cfg.ClusterID)
-	return process.Run{
-		Cmd: cmd,
-		Watch: func(ctx context.Context, log *slog.Logger, pid int) error {
-			cpu := func() (time.Duration, bool) { return process.CPUTime(pid) }
-			return c.watch(ctx, log.With("pid", pid), timing{cfg.PingInterval, cfg.PingTimeout}, cpu)
-		},
-		Cleanup: func() {
-			s.mu.Lock()
-			delete(s.tokens, token)
-			s.mu.Unlock()
-			c.closeConnections()
-		},
-	}
 }

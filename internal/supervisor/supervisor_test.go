@@ -3,12 +3,13 @@ package supervisor
 import (
 	"log/slog"
 	"os/exec"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/worker"
 )
 
 func newTestSupervisor(t *testing.T) *Supervisor {
@@ -17,8 +18,16 @@ func newTestSupervisor(t *testing.T) *Supervisor {
 	node.Log = slog.New(slog.DiscardHandler)
 	node.Enter(nodestate.Configured)
 	node.Start(t.Context())
-	return New(node, nil)
+	return New(node, noSessions{pool: worker.NewPool(node, new(registry.Registry), nil)})
 }
+
+// noSessions serves a supervisor whose processes never connect.
+type noSessions struct {
+	Sessions
+	pool *worker.Pool
+}
+
+func (s noSessions) NewSuccession() *worker.Succession { return s.pool.NewSuccession() }
 
 func TestSupervisorLifecycle(t *testing.T) {
 	s := newTestSupervisor(t)
@@ -28,15 +37,15 @@ func TestSupervisorLifecycle(t *testing.T) {
 		notify()
 		return nil
 	}
-	if err := s.Add(1, command, nil); err != nil || s.pool != nil {
-		t.Fatalf("Add before serving: error %v, started %t", err, s.pool != nil)
+	if err := s.Add(1, command, nil); err != nil || s.env != nil {
+		t.Fatalf("Add before serving: error %v, started %t", err, s.env != nil)
 	}
 	if err := s.Start(); err != nil {
 		t.Fatal(err)
 	}
 	<-started
-	if !strings.HasPrefix(s.url, "ws://127.0.0.1:") {
-		t.Errorf("listening on %s, want loopback", s.url)
+	if !strings.HasPrefix(s.env.gateway.url, "ws://127.0.0.1:") {
+		t.Errorf("listening on %s, want loopback", s.env.gateway.url)
 	}
 	s.Stop()
 	s.Wait(t.Context())
@@ -46,25 +55,14 @@ func TestSupervisorLifecycle(t *testing.T) {
 }
 
 func TestTokenPerProcess(t *testing.T) {
-	s := newTestSupervisor(t)
-	s.tokens = make(map[string]*child)
-	spec := processSpec{command: func() *exec.Cmd { return &exec.Cmd{Env: []string{}} }, locs: []string{"gpu"}}
-	prepare := func() (token string, cleanup func()) {
-		run := s.prepare(spec)
-		for _, variable := range run.Cmd.Env {
-			if value, ok := strings.CutPrefix(variable, "MPREG_TOKEN="); ok {
-				token = value
-			}
-		}
-		return token, run.Cleanup
+	g := &gateway{tokens: make(map[string]*child)}
+	running, exited := new(child), new(child)
+	valid, revoked := g.issue(running), g.issue(exited)
+	g.revoke(revoked)
+	if g.lookup(valid) != running {
+		t.Error("the token of a running process is not its own")
 	}
-	running, _ := prepare()
-	exited, cleanup := prepare()
-	cleanup()
-	if got := s.lookup(running); got == nil || !slices.Equal(got.spec.locs, spec.locs) {
-		t.Errorf("running process: got %+v, want the locs %q", got, spec.locs)
-	}
-	if s.lookup(exited) != nil {
+	if g.lookup(revoked) != nil {
 		t.Error("the token of an exited process is still valid")
 	}
 }

@@ -16,6 +16,19 @@ func (w *Worker) PendingCalls() []string {
 	return slices.Collect(maps.Keys(w.calls))
 }
 
+// TrackCalls returns a function that reports whether any call has ended before the worker's link did. It must be
+// called while the worker is connected.
+func (w *Worker) TrackCalls() (served func() bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	unfinished := w.calls // Pool.Disconnect leaves the lost calls in this map
+	return func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return w.lastID > uint64(len(unfinished))
+	}
+}
+
 // SetUnresponsive sets whether new calls prefer the node's other workers to this one.
 func (w *Worker) SetUnresponsive(unresponsive bool) { w.unresponsive.Store(unresponsive) }
 

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -62,10 +63,19 @@ func (w *Worker) AfterSent(done func()) {
 	}
 }
 
+// Awaited reports whether a caller waits for the worker. After [Pool.Unregister], false is final.
+func (w *Worker) Awaited() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.unsent > 0 || len(w.calls) > 0
+}
+
 // A canceledCall may still be running at its worker.
 type canceledCall struct {
-	member *member // whose slot it holds, or nil
-	ended  func()  // see [registry.ExternalCall.Linger]
+	member *member   // whose slot it holds, or nil
+	limit  int       // the number of that member's slots
+	since  time.Time // when it was canceled
+	ended  func()    // see [registry.ExternalCall.Linger]
 }
 
 func (c canceledCall) end() {
@@ -85,7 +95,7 @@ func (w *Worker) cancel(u string, s *slot, call *callState) bool {
 	limited := s.offer.MaxConcurrent > 0
 	keep := pending && w.answersCanceled.Load() && (limited || len(w.canceled) < w.node.Config.MaxInFlightPerLink)
 	if keep {
-		c := canceledCall{ended: call.Linger()}
+		c := canceledCall{limit: s.offer.MaxConcurrent, since: time.Now(), ended: call.Linger()}
 		if limited {
 			c.member, s.kept = s.member, true
 		}
@@ -115,4 +125,22 @@ func (w *Worker) EndCanceled(u string) {
 	if ok {
 		c.end()
 	}
+}
+
+// StuckFunction returns a function whose slots are all held by calls that were canceled at least age ago, or "".
+// A function without a concurrency limit has no slots.
+func (w *Worker) StuckFunction(age time.Duration) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	held := make(map[*member]int)
+	for _, c := range w.canceled {
+		if c.member == nil || time.Since(c.since) < age {
+			continue
+		}
+		held[c.member]++
+		if held[c.member] >= c.limit {
+			return c.member.group.name
+		}
+	}
+	return ""
 }

@@ -78,3 +78,26 @@ func CPUTime(group int) (used time.Duration, ok bool) {
 	}
 	return used, ok
 }
+
+// watchOOMKills returns a function that says whether the kernel has killed for lack of memory since now.
+// Only the kernel's log names the victim, and reading that needs privileges.
+func watchOOMKills() func() oomKill {
+	before := countOOMKills()
+	return func() oomKill {
+		switch after := countOOMKills(); {
+		case before == "" || after == "":
+			return oomUnknown
+		case before == after:
+			return oomNone
+		}
+		return oomSome
+	}
+}
+
+// countOOMKills returns the machine's counter, which includes the kills at the limit of a cgroup, or "".
+func countOOMKills() string {
+	stats, _ := os.ReadFile("/proc/vmstat")
+	_, rest, _ := bytes.Cut(stats, []byte("\noom_kill "))
+	count, _, _ := bytes.Cut(rest, []byte("\n"))
+	return string(count)
+}

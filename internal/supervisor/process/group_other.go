@@ -2,8 +2,14 @@
 
 package process
 
-import "os/exec"
+import (
+	"os"
+	"os/exec"
+	"syscall"
+)
 
 func isolate(*exec.Cmd) {}
 
 func kill(cmd *exec.Cmd) { _ = cmd.Process.Kill() }
+
+func signalOf(*os.ProcessState) (own, shell syscall.Signal) { return 0, 0 }

@@ -20,3 +20,5 @@ func wait(cmd *exec.Cmd, exited func()) error {
 
 // CPUTime reports that it cannot measure a process group on this system.
 func CPUTime(int) (used time.Duration, ok bool) { return 0, false }
+
+func watchOOMKills() func() oomKill { return func() oomKill { return oomUnknown } }

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 )
@@ -21,4 +22,17 @@ func isolate(cmd *exec.Cmd) {
 func kill(cmd *exec.Cmd) {
 	_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 	_ = cmd.Process.Kill()
+}
+
+// signalOf returns the signal that ended a process. Failing that, it returns the one that its exit status
+// stands for in a shell.
+func signalOf(state *os.ProcessState) (own, shell syscall.Signal) {
+	const shellOffset = 128
+	if state == nil {
+		return 0, 0
+	}
+	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
+		return status.Signal(), 0
+	}
+	return 0, syscall.Signal(max(state.ExitCode()-shellOffset, 0))
 }

@@ -3,6 +3,7 @@ package process
 import (
 	"bytes"
 	"log/slog"
+	"regexp"
 	"time"
 	"unicode/utf8"
 )
@@ -16,24 +17,39 @@ const (
 	flushDelay = time.Second
 )
 
+// afterCause matches what JavaScript runtimes print after the message of an uncaught error: its stack, its
+// properties and their own version. Python prints the message last.
+var afterCause = regexp.MustCompile(`^(\s|}$|(Node\.js|Bun) v\d)`)
+
 // lineLogger logs a process's output, one record per line. A write waits for the previous one to be
 // logged. The fields after done belong to the goroutine.
 type lineLogger struct {
 	writes chan []byte
 	done   chan struct{}
 
-	log      *slog.Logger
-	line     []byte    // not logged yet
-	returned bool      // a carriage return followed line, so the next text replaces it
-	loggedAt time.Time // when a line without a newline was last logged
-	last     string    // most recently logged line
+	log       *slog.Logger
+	line      []byte     // not logged yet
+	returned  bool       // a carriage return followed line, so the next text replaces it
+	loggedAt  time.Time  // when a line without a newline was last logged
+	writtenAt time.Time  // of the latest write
+	last      outputLine // the latest that may name the cause of an exit
 }
 
-// newLineLogger returns a logger that must be closed.
-func newLineLogger(log *slog.Logger) *lineLogger {
-	w := &lineLogger{log: log, writes: make(chan []byte), done: make(chan struct{})}
+// outputLine is a line of output, and when it was written.
+type outputLine struct {
+	text string
+	at   time.Time
+}
+
+// newLineLogger returns a logger whose writes wait for start.
+func newLineLogger() *lineLogger {
+	return &lineLogger{writes: make(chan []byte), done: make(chan struct{})}
+}
+
+// start begins to log. The caller must call close.
+func (w *lineLogger) start(log *slog.Logger) {
+	w.log = log
 	go w.run()
-	return w
 }
 
 // Write implements io.Writer.
@@ -42,8 +58,8 @@ func (w *lineLogger) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// close logs the remaining output and returns the last line.
-func (w *lineLogger) close() string {
+// close logs the remaining output and returns the last line that may name the cause of an exit.
+func (w *lineLogger) close() outputLine {
 	close(w.writes)
 	<-w.done
 	return w.last
@@ -59,6 +75,7 @@ func (w *lineLogger) run() {
 				w.flush()
 				return
 			}
+			w.writtenAt = time.Now()
 			if w.add(data) {
 				due = nil
 			}
@@ -99,8 +116,11 @@ func (w *lineLogger) add(data []byte) (logged bool) {
 
 func (w *lineLogger) flush() {
 	if len(w.line) > 0 {
-		w.last = string(bytes.ToValidUTF8(w.line, []byte("\uFFFD")))
-		w.log.Info(w.last)
+		text := string(bytes.ToValidUTF8(w.line, []byte("\uFFFD")))
+		w.log.Info(text)
+		if !afterCause.MatchString(text) {
+			w.last = outputLine{text, w.writtenAt}
+		}
 	}
 	w.line, w.returned = w.line[:0], false
 }

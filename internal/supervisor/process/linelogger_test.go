@@ -51,7 +51,8 @@ func TestLineLogger(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := &recorder{start: time.Now()}
-				w := newLineLogger(slog.New(log))
+				w := newLineLogger()
+				w.start(slog.New(log))
 				for _, text := range test.writes {
 					_, _ = w.Write([]byte(text))
 					<-time.After(step)
@@ -61,6 +62,26 @@ func TestLineLogger(t *testing.T) {
 					t.Errorf("(-want +got):\n%s", diff)
 				}
 			})
+		})
+	}
+}
+
+// TestLastLine checks which line is kept as the likely cause of an exit, and that its time is that of its write.
+func TestLastLine(t *testing.T) {
+	for output, want := range map[string]string{
+		"Traceback:\n  File \"w.py\"\nKeyError: 'a'\n":                      "KeyError: 'a'",
+		"^\n\nError: boom\n    at f {\n  code: 'X'\n}\n\nNode.js v18.1.0\n": "Error: boom",
+		"no newline": "no newline",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newLineLogger()
+			w.start(slog.New(slog.DiscardHandler))
+			written := time.Now()
+			_, _ = w.Write([]byte(output))
+			<-time.After(time.Minute)
+			if got := w.close(); got.text != want || !got.at.Equal(written) {
+				t.Errorf("got %+v, want %q at %v", got, want, written)
+			}
 		})
 	}
 }

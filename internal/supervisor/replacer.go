@@ -1,0 +1,179 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/nodestate"
+)
+
+const (
+	// stuckStartLimit is how long the replacement of a stuck process may take to register.
+	stuckStartLimit = 10 * time.Minute
+
+	// maxStuckPeriod is the longest time between two searches for stuck processes.
+	maxStuckPeriod = time.Second
+)
+
+var errPreempted = errors.New("a replacement of all workers was requested")
+
+// replacer replaces processes one at a time, so that the machine needs memory for only one more. It is safe for
+// concurrent use.
+type replacer struct {
+	node *nodestate.State
+	turn chan struct{} // holds a value during a replacement
+
+	mu       sync.Mutex
+	requests int                     // running calls of replaceAll
+	preempt  context.CancelCauseFunc // ends the latest replacement of a stuck process; may be nil
+}
+
+func newReplacer(node *nodestate.State) *replacer {
+	return &replacer{node: node, turn: make(chan struct{}, 1)}
+}
+
+// replaceAll replaces the processes that were started before it was called. After a failure it skips the other slots
+// of that command, but not those of other commands, whose code may be sound.
+func (r *replacer) replaceAll(ctx context.Context, slots []*slot) error {
+	since := time.Now()
+	defer r.takePriority()()
+	select {
+	case r.turn <- struct{}{}:
+		defer func() { <-r.turn }()
+	case <-ctx.Done():
+		return fmt.Errorf("waiting for another replacement: %w", context.Cause(ctx))
+	}
+	r.node.Log.Info("replacing worker processes", "processes", len(slots))
+	var failures []error
+	failed := make(map[*processSpec]bool)
+	replaced := 0
+	for _, s := range idleFirst(slots) {
+		if failed[s.spec] {
+			continue
+		}
+		err := r.replace(ctx, s, since)
+		if err == nil {
+			replaced++
+			continue
+		}
+		failed[s.spec] = true
+		failures = append(failures, err)
+		if ctx.Err() != nil || errors.Is(err, errDraining) {
+			break
+		}
+	}
+	if len(failures) > 0 {
+		return fmt.Errorf("replaced %d of %d processes: %w", replaced, len(slots), errors.Join(failures...))
+	}
+	r.node.Log.Info("worker processes replaced", "processes", replaced, "took", time.Since(since))
+	return nil
+}
+
+// takePriority keeps stuck processes from being replaced until release is called. Such a replacement may be waiting for
+// broken code, and must not delay its repair.
+func (r *replacer) takePriority() (release func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.requests++
+	if r.preempt != nil {
+		r.preempt(errPreempted)
+	}
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.requests--
+	}
+}
+
+// idleFirst returns slots with those first that provide nothing. They restore capacity, and try the new code at no risk.
+func idleFirst(slots []*slot) []*slot {
+	var idle, serving []*slot
+	for _, s := range slots {
+		if c := s.snapshot().current; c == nil || len(c.offers()) == 0 {
+			idle = append(idle, s)
+		} else {
+			serving = append(serving, s)
+		}
+	}
+	return slices.Concat(idle, serving)
+}
+
+// replace replaces the process of one slot, and waits for the old one to exit. An endless stream must neither be cut off
+// nor hold up the other slots, so the wait is limited and the process is not. The caller has the turn.
+func (r *replacer) replace(ctx context.Context, s *slot, since time.Time) error {
+	old, err := s.requestReplacement(ctx, since)
+	if old == nil {
+		return err
+	}
+	limit := time.NewTimer(r.node.Config.DrainTimeout)
+	defer limit.Stop()
+	select {
+	case <-old.done:
+	case <-ctx.Done():
+	case <-limit.C:
+		r.node.Log.Warn("replaced worker process is still running; it ends after its last call", "worker", old.name, "pid", old.pid)
+	}
+	return nil
+}
+
+// watchStuck replaces stuck processes until ctx is done.
+func (r *replacer) watchStuck(ctx context.Context, slots func() []*slot) {
+	age := r.node.Config.StuckWorkerTimeout
+	ticker := time.NewTicker(min(max(age/checksPerLimit, minCheckPeriod), maxStuckPeriod))
+	defer ticker.Stop()
+	failedAt := make(map[*processSpec]time.Time)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		for _, s := range slots() {
+			if r.node.Draining() || time.Since(failedAt[s.spec]) < maxBackoff {
+				continue
+			}
+			if err := r.replaceIfStuck(ctx, s, age); err != nil {
+				failedAt[s.spec] = time.Now()
+				r.node.Log.Warn("stuck worker process was not replaced", "err", err)
+			}
+		}
+	}
+}
+
+// replaceIfStuck replaces a slot's process if canceled calls have held all slots of one of its functions for age.
+func (r *replacer) replaceIfStuck(ctx context.Context, s *slot, age time.Duration) error {
+	c := s.snapshot().current
+	if c == nil {
+		return nil
+	}
+	function := c.stuckFunction(age)
+	if function == "" {
+		return nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if !r.takeFreeTurn(cancel) {
+		return nil
+	}
+	defer func() { <-r.turn }()
+	r.node.Log.Warn("worker process is stuck in canceled calls; replacing it", "worker", c.name, "pid", c.pid, "function", function)
+	ctx, stop := context.WithTimeout(ctx, stuckStartLimit)
+	defer stop()
+	return r.replace(ctx, s, c.started)
+}
+
+// takeFreeTurn takes the turn unless replaceAll needs it. That calls preempt to get it back.
+func (r *replacer) takeFreeTurn(preempt context.CancelCauseFunc) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.requests > 0 {
+		return false
+	}
+	r.turn <- struct{}{} // free, because only watchStuck takes it without a request
+	r.preempt = preempt
+	return true
+}
