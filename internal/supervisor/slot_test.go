@@ -1,0 +1,373 @@
+package supervisor_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// puppets is a node whose processes do nothing but exit on request. The test connects in their place.
+type puppets struct {
+	t       *testing.T
+	log     *testkit.Journal
+	server  *mpreg.Server
+	stop    func() error
+	started chan string // the PID, URL and token of each process
+}
+
+// A puppet is a process and its connection.
+type puppet struct {
+	testkit.Worker
+	pid int
+}
+
+func newPuppets(t *testing.T, cfg mpreg.Config) *puppets {
+	t.Helper()
+	if runtime.GOOS == "windows" {
+		t.Skip("the processes are shell scripts")
+	}
+	p := &puppets{t: t, log: &testkit.Journal{All: true}, started: make(chan string, 100)}
+	p.server = testkit.NewServer(t, cfg, mpreg.WithLogger(p.log.Logger()))
+	p.stop = testkit.Run(t, p.server)
+	return p
+}
+
+// Write receives the only line of a process.
+func (p *puppets) Write(line []byte) (int, error) {
+	p.started <- string(line)
+	return len(line), nil
+}
+
+// supervise adds n processes, which exit with status 0 on SIGTERM and when their input ends.
+func (p *puppets) supervise(n int) {
+	p.t.Helper()
+	testkit.Must(p.t, p.server.Supervise(n, func() *exec.Cmd {
+		cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c",
+			`trap 'exit 0' TERM; exec 3<&0; (echo "$$ $MPREG_URL $MPREG_TOKEN"; exec cat <&3) & wait`)
+		cmd.Stdout = p
+		return cmd
+	}))
+}
+
+// next waits for a process, and registers offers in its name unless they are empty.
+func (p *puppets) next(offers string) puppet {
+	p.t.Helper()
+	key := strings.Fields(testkit.Within(p.t, "a process", p.started))
+	pid, _ := strconv.Atoi(key[0])
+	w := testkit.DialWorker(p.t, key[1], websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.token." + key[2]}})
+	if offers != "" {
+		w.Register(offers)
+	}
+	return puppet{w, pid}
+}
+
+func (p *puppets) replace(ctx context.Context) <-chan error {
+	result := make(chan error, 1)
+	go func() { result <- p.server.ReplaceWorkers(ctx) }()
+	return result
+}
+
+// expectFailure checks that a replacement fails with all of texts in its error.
+func (p *puppets) expectFailure(replaced <-chan error, texts ...string) error {
+	p.t.Helper()
+	err := testkit.Within(p.t, "the failure", replaced)
+	for _, text := range texts {
+		if !strings.Contains(fmt.Sprint(err), text) {
+			p.t.Errorf("got %v, want %q", err, text)
+		}
+	}
+	return err
+}
+
+func (p *puppets) call(ctx context.Context, function string) <-chan testkit.Outcome[int] {
+	return testkit.Later(func() (int, error) { return mpreg.Call[int](ctx, p.server.Client(), function) })
+}
+
+// expectServing checks that w gets the next call of function.
+func (p *puppets) expectServing(w puppet, function string) {
+	p.t.Helper()
+	result := p.call(p.t.Context(), function)
+	w.Respond(w.NextCall(), "1")
+	testkit.Must(p.t, testkit.Within(p.t, "the result", result).Err)
+}
+
+// awaitExit waits for the log record of w's end.
+func (p *puppets) awaitExit(w puppet, message, reason string) {
+	p.t.Helper()
+	var lines []string
+	testkit.Eventually(p.t, fmt.Sprintf("PID %d: %s: %s", w.pid, message, reason), func() bool {
+		lines = append(lines, p.log.Take()...)
+		for _, line := range lines {
+			if strings.HasPrefix(line, message+" worker=") && strings.Contains(line, fmt.Sprintf(" pid=%d err=%s", w.pid, reason)) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+func (w puppet) signal(s syscall.Signal) error {
+	process, err := os.FindProcess(w.pid)
+	if err != nil {
+		return err
+	}
+	return process.Signal(s)
+}
+
+// end closes the connection and signals the process.
+func (w puppet) end(s syscall.Signal) {
+	w.T.Helper()
+	testkit.Must(w.T, w.Close())
+	testkit.Must(w.T, w.signal(s))
+}
+
+const offerF = `{"fun":"f"}`
+
+func TestBackoff(t *testing.T) {
+	t.Parallel()
+	const backoff = "WARN worker process exited; restarting after backoff"
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+
+	idle := p.next(offerF)
+	idle.end(syscall.SIGTERM)
+	p.log.Await(t, "restarts=0 pause=100ms")
+
+	losing := p.next(offerF)
+	lost := p.call(t.Context(), "f")
+	losing.NextCall()
+	losing.end(syscall.SIGTERM)
+	testkit.Within(t, "the lost call", lost)
+	p.log.Await(t, "restarts=1 pause=200ms")
+	p.awaitExit(losing, backoff, "exit status 0")
+
+	useful := p.next(offerF)
+	p.expectServing(useful, "f")
+	useful.end(syscall.SIGTERM)
+	p.awaitExit(useful, "INFO worker process exited; restarting", "exit status 0")
+
+	killed := p.next(offerF)
+	p.expectServing(killed, "f")
+	killed.end(syscall.SIGKILL)
+	p.log.Await(t, "restarts=3 pause=100ms")
+	p.awaitExit(killed, backoff, "signal: killed (")
+}
+
+// TestReplaceAwaitsFunctionsAndStreams: the old process serves until the new one has all its functions, and its stream
+// outlasts both the drain timeout and the replacement.
+func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{DrainTimeout: 300 * time.Millisecond})
+	p.supervise(1)
+	old := p.next(offerF + `,{"fun":"g"}`)
+	items := testkit.Later(func() (n int, err error) {
+		for _, err := range mpreg.Stream[int](t.Context(), p.server.Client(), "f") {
+			if err != nil {
+				return n, err
+			}
+			n++
+		}
+		return n, nil
+	})
+	stream := old.NextCall()
+
+	replaced := p.replace(t.Context())
+	next := p.next(offerF)
+	testkit.Pass(1200 * time.Millisecond) // longer than a complete registration takes
+	p.expectServing(old, "f")
+	p.expectServing(old, "g")
+	next.Register(`{"fun":"g"}`)
+	testkit.Must(t, testkit.Within(t, "the replacement", replaced))
+	p.log.Await(t, "replaced worker process is still running")
+
+	old.Register(offerF) // has no effect
+	for range 2 {
+		p.expectServing(next, "f")
+	}
+	testkit.Must(t, old.signal(0))
+	old.SendItem(stream, "1")
+	old.EndStream(stream, 1)
+	if got := testkit.Within(t, "the stream", items); got.Value != 1 || got.Err != nil {
+		t.Errorf("got %+v", got)
+	}
+	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
+	next.end(0)
+}
+
+func TestReplaceFails(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.expectFailure(p.replace(t.Context()), "supervises no workers")
+	p.supervise(1)
+	old := p.next(offerF + `,{"fun":"g"}`)
+
+	replaced := p.replace(t.Context())
+	crashing := p.next(offerF)
+	crashing.end(syscall.SIGKILL)
+	p.expectFailure(replaced, "replaced 0 of 1", fmt.Sprintf("(PID %d) failed to start: signal: killed", crashing.pid))
+	p.expectServing(old, "f")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	replaced = p.replace(ctx)
+	silent := p.next("")
+	cancel()
+	if err := p.expectFailure(replaced, "had not registered its functions"); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want the context's error", err)
+	}
+	p.awaitExit(silent, "WARN worker process exited without replacing the old one", "killed by the node")
+	p.expectServing(old, "f")
+
+	replaced = p.replace(t.Context())
+	p.next("").end(0)
+	old.end(0)
+	testkit.Must(t, p.stop())
+	p.expectFailure(replaced, "node is draining")
+	p.expectFailure(p.replace(t.Context()), "node is draining")
+}
+
+// TestCrashDuringReplacement: the new process takes the place of the old one, and no third is started.
+func TestCrashDuringReplacement(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	old := p.next(offerF)
+	replaced := p.replace(t.Context())
+	next := p.next("")
+	old.end(syscall.SIGKILL)
+	p.awaitExit(old, "WARN worker process exited while its replacement was starting", "signal: killed")
+	next.Register(offerF)
+	testkit.Must(t, testkit.Within(t, "the replacement", replaced))
+	p.expectServing(next, "f")
+	if len(p.started) > 0 {
+		t.Error("another process was started")
+	}
+	next.end(0)
+}
+
+// TestReplaceSeveralCommands: one that cannot start is tried at once despite its backoff, and does not hold up the other.
+func TestReplaceSeveralCommands(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	old := p.next(offerF)
+	testkit.Must(t, p.server.Supervise(1, func() *exec.Cmd { return nil }))
+	p.log.Await(t, "pause=200ms")
+	replaced := p.replace(t.Context())
+	next := p.next(offerF)
+	old.awaitClose()
+	p.expectFailure(replaced, "replaced 1 of 2", "command function returned nil")
+	p.expectServing(next, "f")
+	next.end(0)
+}
+
+// awaitClose waits until the node closes the connection.
+func (w puppet) awaitClose() {
+	w.T.Helper()
+	if _, message, err := w.ReadMessage(); err == nil {
+		w.T.Errorf("got %s", message)
+	}
+}
+
+// TestReplaceKeepsKeys: each new process gets exactly the keys of an old one.
+func TestReplaceKeepsKeys(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	var answering sync.WaitGroup
+	defer answering.Wait()
+	answerWith := func(position int) puppet {
+		w := p.next(offerF)
+		answering.Go(func() {
+			for call := (testkit.WorkerCall{}); w.ReadJSON(&call) == nil; {
+				w.Respond(call, strconv.Itoa(position))
+			}
+		})
+		return w
+	}
+	owners := func() (all string) {
+		for key := range 32 {
+			position, err := mpreg.Call[int](t.Context(), p.server.Client().With(mpreg.Key(strconv.Itoa(key))), "f")
+			testkit.Must(t, err)
+			all += strconv.Itoa(position)
+		}
+		return all
+	}
+	for position := range 2 {
+		p.supervise(1)
+		defer answerWith(position).Close()
+	}
+	want := owners()
+	replaced := p.replace(t.Context())
+	for position := range 2 {
+		defer answerWith(position).Close()
+		if got := owners(); got != want {
+			t.Errorf("beside new process %d: got %s, want %s", position, got, want)
+		}
+	}
+	testkit.Must(t, testkit.Within(t, "the replacement", replaced))
+	if got := owners(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// TestConcurrentReplacements: the second waits for the first, and then replaces what was started before it was called.
+func TestConcurrentReplacements(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	p.next(offerF).end(0)
+	first := p.replace(t.Context())
+	between := p.next("")
+	second := p.replace(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	p.expectFailure(p.replace(ctx), "waiting for another replacement")
+	between.Register(offerF)
+	testkit.Must(t, testkit.Within(t, "the first replacement", first))
+	between.end(0)
+	last := p.next(offerF)
+	testkit.Must(t, testkit.Within(t, "the second replacement", second))
+	p.expectServing(last, "f")
+	last.end(0)
+}
+
+func TestStuckWorkerIsReplaced(t *testing.T) {
+	t.Parallel()
+	const limited = `{"fun":"f","max_concurrent":2}`
+	p := newPuppets(t, mpreg.Config{StuckWorkerTimeout: 20 * time.Millisecond})
+	p.supervise(1)
+	old := p.next("")
+	old.Exchange(`{"what":"HELLO","answers_canceled":true,"offers":[`+limited+`]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	abandon := func() {
+		ctx, cancel := context.WithCancel(t.Context())
+		p.call(ctx, "f")
+		old.NextCall()
+		cancel()
+		old.Next()
+	}
+	abandon()
+	testkit.Pass(200 * time.Millisecond)
+	if len(p.started) > 0 {
+		t.Fatal("a worker with a free slot is being replaced")
+	}
+	abandon()
+	waiting := p.call(t.Context(), "f")
+	next := p.next(limited)
+	next.Respond(next.NextCall(), "1")
+	testkit.Must(t, testkit.Within(t, "the waiting call", waiting).Err)
+	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
+	next.end(0)
+}
