@@ -17,6 +17,7 @@ func TestFlagsAreReadAsVariables(t *testing.T) {
 	line, err := parse(t.Context(), []string{
 		"serve", "--port", `"07001"`, "--peers", `",ws://a:1,ws://b:1,"`, "--resources=,gpu", "--advertise", `ws://"a",ws://"b"`,
 		"--name", `"a name"`, "--log-level", `'warn'`, `--pprof="true"`, "--lame-duck", `"1m 30s"`,
+		"--stuck-worker-timeout", `"5m"`,
 	}, std)
 	if err != nil {
 		t.Fatal(err)
@@ -34,6 +35,9 @@ func TestFlagsAreReadAsVariables(t *testing.T) {
 	}
 	if cfg.LameDuck != 90*time.Second {
 		t.Errorf("got the lame-duck period %v", cfg.LameDuck)
+	}
+	if cfg.StuckWorkerTimeout != 5*time.Minute {
+		t.Errorf("got the stuck-worker timeout %v", cfg.StuckWorkerTimeout)
 	}
 	for _, list := range [][2][]string{
 		{cfg.Peers, {"ws://a:1", "ws://b:1"}}, {cfg.Resources, {"gpu"}}, {cfg.AdvertisedURLs, {`ws://"a"`, `ws://"b"`}},

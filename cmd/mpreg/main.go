@@ -35,11 +35,11 @@ func main() {
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	go interrupt(signals, cancel, os.Exit) // runs until the process ends
-	status := run(ctx, os.Args[1:], stdio{
+	std := stdio{
 		in: os.Stdin, out: shown(os.Stdout), err: shown(os.Stderr),
 		outDisplay: displayOf(os.Stdout), errDisplay: displayOf(os.Stderr),
-	})
-	os.Exit(status)
+	}
+	os.Exit(reapOrphansDuring(func() int { return run(ctx, os.Args[1:], std) }))
 }
 
 // together is the time in which several signals are one wish to end: "timeout", for example, sends one to the

@@ -48,7 +48,7 @@ type serveCommand struct {
 func (*serveCommand) Help() string {
 	return `The node provides the built-in functions, such as echo. Workers in other languages can connect to it and register more. To provide Go functions, write a program that imports the library.
 
-A command after -- is run as a supervised worker: the node starts it, logs its output and restarts it if it exits or hangs. /readyz fails until it has registered its functions.
+A command after -- is run as a supervised worker: the node starts it, logs its output and restarts it if it exits or hangs. /readyz fails until it has registered its functions. SIGUSR2 replaces the worker processes one at a time, without losing calls.
 
 Once ready, the node prints its URL as the first line of standard output. Logs go to standard error. SIGTERM or SIGINT starts a graceful shutdown; another signal, at least 1s later, stops the node immediately.
 
@@ -100,6 +100,7 @@ func (c *serveCommand) Run(ctx context.Context, std stdio) error {
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	defer c.replaceOnSignal(ctx, server, log)()
 	ended := make(chan error, 1)
 	go func() {
 		defer stop() // a node that could not start never becomes ready
@@ -138,6 +139,7 @@ func (c *serveCommand) config() (mpreg.Config, error) {
 	override(&cfg.TLSClientCA, c.TLSClientCA)
 	override(&cfg.TokenFile, c.TokenFile)
 	override(&cfg.LameDuck, (*time.Duration)(c.LameDuck))
+	override(&cfg.StuckWorkerTimeout, (*time.Duration)(c.StuckWorkerTimeout))
 	return cfg, nil
 }
 

@@ -5,16 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
+	"os"
 	"os/exec"
+	"os/signal"
+	"sync"
+	"time"
 
 	"github.com/mpreg/mpreg"
 )
 
 // workerFlags describe the worker processes that mpreg serve supervises.
 type workerFlags struct {
-	Workers    *int     `placeholder:"N" help:"Number of worker processes to run. [default: 1]"`
-	WorkerLocs []string `placeholder:"LOC" help:"Comma-separated locs (labels) to add to the functions of the worker processes."`
-	Command    []string `arg:"" optional:"" passthrough:"partial" help:"After --, a worker program and its arguments."`
+	Workers            *int     `placeholder:"N" help:"Number of worker processes to run. [default: 1]"`
+	WorkerLocs         []string `placeholder:"LOC" help:"Comma-separated locs (labels) to add to the functions of the worker processes."`
+	ReplaceTimeout     timeout  `default:"10m" placeholder:"TIME" help:"Time limit for replacing all worker processes after SIGUSR2; 0s for none. [default: ${default}]"`
+	StuckWorkerTimeout *timeout `placeholder:"TIME" help:"Replace a worker process if calls that were canceled this long ago hold all slots of one of its functions. [default: off; $$MPREG_STUCK_WORKER_TIMEOUT]"`
+	Command            []string `arg:"" optional:"" passthrough:"partial" help:"After --, a worker program and its arguments."`
 }
 
 // command returns the worker's command line, or nil if there is none. It requires --, so that a
@@ -65,4 +72,46 @@ func (f *workerFlags) supervise(ctx context.Context, server *mpreg.Server) error
 		return fmt.Errorf("--worker-locs: %w", errors.Unwrap(err)) // the other arguments are valid
 	}
 	return nil
+}
+
+var errSuperseded = errors.New("another signal has restarted the replacement")
+
+// replaceOnSignal replaces the worker processes at each SIGUSR2, until stop is called. A signal during a replacement
+// starts it again, because that may be waiting for code that has since been repaired.
+func (f *workerFlags) replaceOnSignal(ctx context.Context, server *mpreg.Server, log *slog.Logger) (stop func()) {
+	signals := make(chan os.Signal, 1)
+	notifyReplace(signals)
+	var running sync.WaitGroup
+	running.Go(func() {
+		supersede := func() {}
+		for range signals {
+			supersede()
+			attempt, cancel := context.WithCancelCause(ctx)
+			supersede = func() { cancel(errSuperseded) }
+			running.Go(func() {
+				defer cancel(nil)
+				f.replace(attempt, server, log)
+			})
+		}
+	})
+	return func() {
+		signal.Stop(signals)
+		close(signals)
+		running.Wait()
+	}
+}
+
+// replace replaces the worker processes once, and logs a failure.
+func (f *workerFlags) replace(ctx context.Context, server *mpreg.Server, log *slog.Logger) {
+	if limit := time.Duration(f.ReplaceTimeout); limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("--replace-timeout of %v exceeded", limit))
+		defer cancel()
+	}
+	switch err := server.ReplaceWorkers(ctx); {
+	case errors.Is(err, errSuperseded):
+		log.Info("replacement of worker processes starts again")
+	case err != nil:
+		log.Error("replacement of worker processes failed", "err", errors.Unwrap(err))
+	}
 }

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// nodeProcess is mpreg serve in a process of its own.
+type nodeProcess struct {
+	*exec.Cmd
+	t   *testing.T
+	log journal
+}
+
+// startProcess runs a node until the test ends. It skips the test if the system denies the attributes.
+func startProcess(t *testing.T, attributes *syscall.SysProcAttr, args ...string) *nodeProcess {
+	t.Helper()
+	node := &nodeProcess{Cmd: exec.CommandContext(t.Context(), build(t), append([]string{"serve", "--port", "0"}, args...)...), t: t}
+	node.Stderr = &node.log
+	node.SysProcAttr = attributes
+	switch err := node.Start(); {
+	case err != nil && attributes != nil:
+		t.Skip(err)
+	case err != nil:
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = node.Wait() })
+	return node
+}
+
+func (n *nodeProcess) awaitLog(text string) {
+	n.t.Helper()
+	eventually(n.t, "the log contains "+text, func() bool { return strings.Contains(n.log.String(), text) })
+}
+
+func (n *nodeProcess) replaceWorkers() {
+	n.t.Helper()
+	if err := n.Process.Signal(syscall.SIGUSR2); err != nil {
+		n.t.Fatal(err)
+	}
+}
+
+// TestServeReplacesOnSignal: a second signal restarts a replacement that is waiting, and a third reports a failure.
+func TestServeReplacesOnSignal(t *testing.T) {
+	dir := t.TempDir()
+	script := `[ ! -e "$0/broken" ] || { echo syntax error; exit 1; }; echo "$MPREG_URL $MPREG_TOKEN" > "$0/new"; mv "$0/new" "$0/key"; cat`
+	node := startProcess(t, nil, "--", "/bin/sh", "-c", script, dir)
+	key := filepath.Join(dir, "key")
+	awaitProcess := func() {
+		eventually(t, "a process starts", func() bool { return os.Rename(key, key+".taken") == nil })
+	}
+	for range 2 {
+		awaitProcess()
+		node.replaceWorkers()
+	}
+	node.awaitLog("replacement of worker processes starts again")
+	awaitProcess()
+	defer registerWith(t, key+".taken").Close()
+	node.awaitLog("worker processes replaced")
+
+	if err := os.WriteFile(filepath.Join(dir, "broken"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node.replaceWorkers()
+	node.awaitLog(`level=ERROR msg="replacement of worker processes failed" err="replaced 0 of 1 processes: new worker`)
+	node.awaitLog("failed to start: exit status 1 (last output")
+}
+
+func TestServeReplaceTimeout(t *testing.T) {
+	node := startProcess(t, nil, "--replace-timeout", "50ms", "--", "cat")
+	node.awaitLog("worker process started")
+	node.replaceWorkers()
+	node.awaitLog("--replace-timeout of 50ms exceeded")
+}
+
+// TestServeAsInit: the children of crashed workers leave no zombies, and the workers keep their exit status.
+func TestServeAsInit(t *testing.T) {
+	namespace := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+	if os.Getuid() != 0 {
+		namespace.Cloneflags |= syscall.CLONE_NEWUSER
+		namespace.UidMappings = []syscall.SysProcIDMap{{HostID: os.Getuid(), Size: 1}}
+	}
+	script := `[ ! -e "$0" ] || exec cat; sleep 600 & sleep 600 & exit 7`
+	repaired := filepath.Join(t.TempDir(), "repaired")
+	node := startProcess(t, namespace, "--workers", "4", "--", "/bin/sh", "-c", script, repaired)
+	node.awaitLog("restarts=1")
+	if err := os.WriteFile(repaired, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the node's only children are its workers", func() bool {
+		return childrenOf(node.Process.Pid) == strings.Repeat("(cat)", 4)
+	})
+	if log := node.log.String(); strings.Count(log, `err="exit status 7"`) != strings.Count(log, "worker process exited") {
+		t.Errorf("an exit status is missing:\n%s", log)
+	}
+}
+
+// childrenOf returns the names of a process's children, including zombies, each in parentheses.
+func childrenOf(pid int) (names string) {
+	files, _ := filepath.Glob("/proc/[0-9]*/stat")
+	for _, file := range files {
+		stat, _ := os.ReadFile(file)
+		if fields := strings.Fields(string(stat)); len(fields) > 3 && fields[3] == strconv.Itoa(pid) {
+			names += fields[1]
+		}
+	}
+	return names
+}
