@@ -1,4 +1,4 @@
-# An image that contains only a static binary. Build it from the repository root:
+# An image that contains only a static binary and root certificates. Build it from the repository root:
 #
 #   CGO_ENABLED=0 go build -tags validator_novalidatefn -trimpath -ldflags=-s -o deploy/mpreg ./cmd/mpreg
 #   docker build -t mpreg deploy
@@ -14,7 +14,11 @@
 # counts as memory, so under a memory limit mount a volume there instead.
 #
 # To package your own program that embeds a node, build it instead of ./cmd/mpreg.
+FROM alpine:3 AS certificates
+
 FROM scratch
+# Without these, the node could not verify an identity provider or a peer with a public certificate.
+COPY --from=certificates /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY mpreg /mpreg
 USER 65534:65534
 # Listen on all interfaces, because other containers cannot reach 127.0.0.1.

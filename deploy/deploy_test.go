@@ -128,6 +128,26 @@ func TestSystemdAllowsNetlink(t *testing.T) {
 	}
 }
 
+// TestSystemdRunsWorkers: workers may compile code, may run out of memory, and are replaced by a reload.
+func TestSystemdRunsWorkers(t *testing.T) {
+	if strings.Contains(read(t, "mpreg.service"), "\nMemoryDenyWriteExecute=") {
+		t.Error("the unit forbids JIT compilers")
+	}
+	for setting, want := range map[string]string{"OOMPolicy": "continue", "ExecReload": "kill -USR2 $MAINPID"} {
+		if got := find(t, "mpreg.service", `^`+setting+`=(.*)`); got != want {
+			t.Errorf("%s=%s, want %s", setting, got, want)
+		}
+	}
+}
+
+// TestImageHasRootCertificates: the last stage has a bundle in the first place where crypto/x509 looks.
+func TestImageHasRootCertificates(t *testing.T) {
+	directory := find(t, "Dockerfile", `^FROM scratch\n(?s:.*)^COPY .*/ca-certificates\.crt (.*)`)
+	if directory != "/etc/ssl/certs/" {
+		t.Errorf("the certificates are in %s", directory)
+	}
+}
+
 // TestKubernetesMemory adds up the budgets of a node as docs/operations/deployment.md does.
 func TestKubernetesMemory(t *testing.T) {
 	const kib, mib = 1 << 10, 1 << 20
