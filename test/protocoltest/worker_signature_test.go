@@ -35,7 +35,9 @@ func TestWorkerSignature(t *testing.T) {
 			t.Errorf("got %v, %v", functions, err)
 		}
 		document := httpBody(t, s, http.MethodGet, "/openapi.json", "")
-		for _, want := range []string{`"maxItems":3,"minItems":1,"prefixItems":[` + box, `"required":["box"]`} {
+		for _, want := range []string{
+			`"maxItems":1,"minItems":1,"prefixItems":[` + box + `]`, `"maxItems":3,"minItems":3,"prefixItems":[` + box, `"required":["box"]`,
+		} {
 			if !strings.Contains(document, want) {
 				t.Errorf("OpenAPI lacks %s:\n%s", want, document)
 			}
