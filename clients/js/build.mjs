@@ -60,7 +60,7 @@ function valuesLiteral() {
 }
 
 const seen = new Set();
-const source = inline("index", seen) + inline("protocol", seen); // which is imported only for its types
+const source = inline("index", seen) + inline("protocol", seen) + inline("typed", seen); // which are imported only for their types
 const output = compile(source.replace(/^$/gm, blankLine));
 const files = {
   "mpreg.mjs": banner + format(output["mpreg.mjs"].replace('"<values.ts>"', valuesLiteral)),

@@ -178,11 +178,13 @@ interface CallOptions {
   /** The ID of the worker's call that this one is nested in. It is already set in this.cluster. */
   onBehalfOf?: string;
 }
-/** Keyword arguments, as the last argument of a call. */
-declare class Keywords {
+/** Keyword arguments, as the last argument of a call. Values is inferred from the function that is called. */
+declare class Keywords<Values extends object = object> {
   [name: string]: unknown;
-  constructor(values?: object);
+  readonly [keywordTypes]: Values;
+  constructor(values?: [Values][Values extends unknown ? 0 : never]);
 }
+declare const keywordTypes: unique symbol;
 /** A command of a request. As an argument of another command, it stands for its result. */
 declare class Command {
   #private;
@@ -220,13 +222,13 @@ interface Results {
   missing(command: Command | string): string[];
 }
 /** A call graph. Each command starts as soon as the results that it uses are ready. */
-declare class Request {
+declare class Request<Paths = Untyped> {
   #private;
-  constructor(cluster: Cluster);
+  constructor(cluster: Cluster<Paths>);
   /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
-  add(fun: string, ...args: unknown[]): Command;
+  add<Name extends FunctionName<Paths>>(fun: Name, ...args: ArgumentsOf<Paths, Name, Command>): Command;
   /** Like add, for a function that has these locs. */
-  addAt(locs: string | readonly string[], fun: string, ...args: unknown[]): Command;
+  addAt<Name extends FunctionName<Paths>>(locs: string | readonly string[], fun: Name, ...args: ArgumentsOf<Paths, Name, Command>): Command;
   /** Also returns the results of these commands. By default, only those that no other command uses are returned. */
   returns(...commands: Command[]): void;
   run(): Promise<Results>;
@@ -302,8 +304,10 @@ declare class Worker {
  *     const cluster = new Cluster("ws://127.0.0.1:6747");
  *     console.log(await cluster.call("add", 1, 2));
  *     cluster.close();
+ *
+ * To check names, arguments and results at compile time, set Paths to the paths type that openapi-typescript generates.
  */
-declare class Cluster {
+declare class Cluster<Paths = Untyped> {
   /** The options of this view's calls. */
   settings: CallOptions;
   /**
@@ -314,11 +318,11 @@ declare class Cluster {
   /** Returns a view that shares the connection and applies options to its calls. An unknown option is a TypeError. */
   with(options: CallOptions): this;
   /** Calls a function and returns its result. One argument may be an iterator, a stream or a Blob, which is streamed. */
-  call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T>;
+  call<T = Untyped, Name extends FunctionName<Paths> = FunctionName<Paths>>(fun: Name, ...args: ArgumentsOf<Paths, Name>): Promise<ResultOf<Paths, Name, T>>;
   /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
-  stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void>;
+  stream<T = Untyped, Name extends FunctionName<Paths> = FunctionName<Paths>>(fun: Name, ...args: ArgumentsOf<Paths, Name>): AsyncGenerator<ItemOf<Paths, Name, T>, void>;
   /** Returns an empty call graph. */
-  request(): Request;
+  request(): Request<Paths>;
   /** Runs a request in the form of the JSON protocol, and returns the results by name. onItem gets each rpc-item message. */
   execute(message: WireRequest, onItem?: (message: Untyped) => void): Promise<Record<string, Untyped>>;
   /** Provides functions to the cluster, until the worker is stopped or the client is closed. */
@@ -330,3 +334,97 @@ declare class Cluster {
 }
 export { Busy, Cluster, codes, Command, Keywords, MpregError, Request };
 export type { CallContext, CallOptions, ClusterOptions, LeftOut, Offer, ProgressEvent, Results, Token, Worker };
+/** The functions of a cluster. */
+type FunctionName<Paths> = unknown extends Paths ? string : keyof Routes<Paths> & string;
+/** The arguments of a function. Placeholder may stand for any value in them. */
+type ArgumentsOf<Paths, Name, Placeholder = never> = unknown extends Paths ? unknown[] : Extract<ArgumentForms<BodyOf<RouteOf<Paths, Name>>, Placeholder, UploadOf<RouteOf<Paths, Name>>>, unknown[]>;
+/** The result of a function, or Stated for a client without types. */
+type ResultOf<Paths, Name, Stated> = unknown extends Paths ? Stated : ResponseOf<RouteOf<Paths, Name>> extends {
+  "application/json": infer Result;
+} ? Result : never;
+/** An item of a function's stream. A single result is the only item. */
+type ItemOf<Paths, Name, Stated> = unknown extends Paths ? Stated : ResponseOf<RouteOf<Paths, Name>> extends {
+  "application/x-ndjson": infer Item;
+} ? Item : ResultOf<Paths, Name, Stated>;
+type Routes<Paths> = {
+  [Path in keyof Paths as Path extends `/call/${infer Name}` ? Unescaped<Name> : never]: Paths[Path];
+};
+type RouteOf<Paths, Name> = Routes<Paths>[Name & keyof Routes<Paths>];
+/** Types cannot decode UTF-8, so a name that is not ASCII becomes never. */
+type Unescaped<Text> = Text extends `${infer Before}%${infer High}${infer Low}${infer After}` ? `${Before}${PathEscapes[`${High}${Low}` & keyof PathEscapes]}${Unescaped<After> & string}` : Text;
+interface PathEscapes {
+  "20": " ";
+  "21": "!";
+  "22": '"';
+  "23": "#";
+  "25": "%";
+  "27": "'";
+  "28": "(";
+  "29": ")";
+  "2A": "*";
+  "2C": ",";
+  "2F": "/";
+  "3B": ";";
+  "3C": "<";
+  "3E": ">";
+  "3F": "?";
+  "5B": "[";
+  "5C": "\\";
+  "5D": "]";
+  "5E": "^";
+  "60": "`";
+  "7B": "{";
+  "7C": "|";
+  "7D": "}";
+}
+type BodyOf<Route> = Route extends {
+  post: {
+    requestBody?: {
+      content: {
+        "application/json": infer Body;
+      };
+    };
+  };
+} ? Body : never;
+type ResponseOf<Route> = Route extends {
+  post: {
+    responses: {
+      200: {
+        content: infer Content;
+      };
+    };
+  };
+} ? Content : never;
+/** What a function's input stream accepts, or never if it has none. */
+type UploadOf<Route> = Route extends {
+  put: {
+    requestBody?: {
+      content: infer Content;
+    };
+  };
+} ? (Content extends {
+  "application/x-ndjson": infer Item;
+} ? StreamOf<Sendable<Item, never>> : never) | (Content extends {
+  "application/octet-stream": unknown;
+} ? StreamOf<SendableBytes> | SendableBytes | {
+  stream(): unknown;
+} : never) : never;
+type StreamOf<Item> = AsyncIterable<Item> | Iterator<Item> | {
+  getReader(): unknown;
+};
+type SendableBytes = ArrayBuffer | ArrayBufferView;
+/** A body is a union of lists, for positional arguments, and of objects, for keywords. */
+type ArgumentForms<Body, Placeholder, Upload, List = Extract<Body, unknown[]>, Named = Exclude<Body, unknown[]>> = Positional<List, Placeholder, Upload> | WithFields<List, Placeholder, Upload> | (Named extends object ? [Keywords<Sendable<Named, Placeholder> & object>] | [...Positional<Prefixes<List>, Placeholder, Upload>, Keywords<Sendable<Partial<Named>, Placeholder> & object>] : never);
+/** The document describes the parameter of an input stream as a list. */
+type Positional<List, Placeholder, Upload> = Extract<{
+  [I in keyof List]: Sendable<List[I], Placeholder> | ([Extract<List[I], unknown[]>] extends [never] ? never : Upload);
+}, unknown[]>;
+/** The fields of a last struct can be keywords, and it can be left out if they all can. */
+type WithFields<List, Placeholder, Upload> = List extends [...infer Rest, infer Last] ? Last extends unknown[] ? never : Last extends object ? [...Positional<Rest, Placeholder, Upload>, Keywords<Sendable<Last, Placeholder> & object>] | (Partial<Last> extends Last ? Positional<Rest, Placeholder, Upload> : never) : never : never;
+type Prefixes<List> = List extends [infer First, ...infer Rest] ? [First] | [First, ...Prefixes<Rest>] : never;
+/** The values whose JSON form has the type T. */
+type Sendable<T, Placeholder> = Placeholder | (T extends string ? T | (string extends T ? Date | SendableBytes : never) : T extends number ? T | (number extends T ? bigint : never) : T extends unknown[] ? {
+  readonly [I in keyof T]: Sendable<T[I], Placeholder>;
+} | (number[] extends T ? ArrayBufferView : never) : T extends object ? {
+  [Key in keyof T]: Sendable<T[Key], Placeholder>;
+} : T);

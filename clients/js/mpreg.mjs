@@ -2618,9 +2618,10 @@ function streamItems(connection, request, settings) {
 
 // src/request.ts
 
-/** Keyword arguments, as the last argument of a call. */
+/** Keyword arguments, as the last argument of a call. Values is inferred from the function that is called. */
 class Keywords {
 
+  // The index keeps Values from being inferred from the argument, which would accept a misspelled name.
   constructor(values = {}) {
     for (const [name, value] of Object.entries(values))
       setOwn(this, name, value);
@@ -4991,6 +4992,8 @@ function inputParameter(name, input) {
  *     const cluster = new Cluster("ws://127.0.0.1:6747");
  *     console.log(await cluster.call("add", 1, 2));
  *     cluster.close();
+ *
+ * To check names, arguments and results at compile time, set Paths to the paths type that openapi-typescript generates.
  */
 class Cluster {
   // These fields are not #private, because views inherit them. Read the connection through unwrap.

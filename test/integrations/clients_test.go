@@ -41,8 +41,8 @@ type order struct {
 }
 
 // describedAPI serves functions with signatures and names of every kind under a prefix, and writes their
-// OpenAPI document to dir. It returns the base URL.
-func describedAPI(t *testing.T, dir string) string {
+// OpenAPI document to dir. It returns the base URL, and that of the node's websocket.
+func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	t.Helper()
 	s := testkit.NewServer(t, mpreg.Config{})
 	for name, fn := range map[string]any{
@@ -75,11 +75,14 @@ func describedAPI(t *testing.T, dir string) string {
 		testkit.Must(t, s.Register(name, mpreg.Func(func() string { return name }, mpreg.Doc("Returns its name. */ `"))))
 	}
 	testkit.Run(t, s)
+	const text, limit = `{"type":"string","title":"text"}`, `{"type":"integer","title":"limit","default":5}`
+	testkit.RegisterWorker(t, s.URL(), `{"fun":"search","schema":{"params":[`+text+`,`+limit+`],"result":{"type":"boolean"},`+
+		`"keywords":{"type":"object","properties":{"text":`+text+`,"limit":`+limit+`},"additionalProperties":false}}},{"fun":"undeclared"}`)
 	web := httptest.NewServer(http.StripPrefix("/rpc", s.HTTP()))
 	t.Cleanup(web.Close)
 	_, document := send(t, web.Client(), http.MethodGet, web.URL+"/rpc/openapi.json", "")
 	testkit.Must(t, os.WriteFile(filepath.Join(dir, "openapi.json"), []byte(document), 0o600))
-	return web.URL + "/rpc"
+	return web.URL + "/rpc", s.URL()
 }
 
 // clientOutput is what the programs in testdata print.
@@ -116,7 +119,8 @@ func TestGoClient(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/goclient")))
-	base, client := describedAPI(t, dir), filepath.Join(dir, "client.go")
+	base, _ := describedAPI(t, dir)
+	client := filepath.Join(dir, "client.go")
 	run(t, ".", "go", "tool", "oapi-codegen", "-generate", "types,client", "-package", "main", "-o", client, filepath.Join(dir, "openapi.json"))
 	if diff := cmp.Diff(clientOutput, run(t, ".", "go", "run", client, filepath.Join(dir, "main.go"), base)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -129,11 +133,20 @@ func TestTypeScriptClient(t *testing.T) {
 	testkit.Program(t, "MPREG_TEST_NPM", "npm")
 	dir := t.TempDir()
 	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/typescript")))
-	base := describedAPI(t, dir)
+	base, websocket := describedAPI(t, dir)
+	for _, name := range []string{"mpreg.mjs", "mpreg.d.mts"} {
+		sdk, err := os.ReadFile(testkit.Root("clients", "js", name))
+		testkit.Must(t, err)
+		testkit.Must(t, os.WriteFile(filepath.Join(dir, name), sdk, 0o600))
+	}
 	run(t, dir, "npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline")
 	run(t, dir, "node_modules/.bin/openapi-typescript", "openapi.json", "-o", "api.ts")
-	run(t, dir, "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module", "nodenext", "--skipLibCheck", "main.ts")
+	run(t, dir, "node_modules/.bin/tsc", "--strict", "--target", "es2022", "--module", "nodenext", "--skipLibCheck", "main.ts", "websocket.ts")
 	if diff := cmp.Diff(clientOutput, run(t, dir, "node", "main.js", base)); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+		t.Errorf("openapi-fetch (-want +got):\n%s", diff)
+	}
+	const want = "3 200 200 4 7\nf:text f:blob a/b 50 {off}\n3\n200\n"
+	if diff := cmp.Diff(want, run(t, dir, "node", "--experimental-websocket", "websocket.js", websocket)); diff != "" {
+		t.Errorf("the websocket client (-want +got):\n%s", diff)
 	}
 }

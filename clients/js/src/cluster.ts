@@ -12,6 +12,7 @@ import type { URLs } from "./config.js";
 import type { Settings } from "./exchange.js";
 import type { CallOptions, ClusterOptions } from "./options.js";
 import type { Untyped, WireRequest } from "./protocol.js";
+import type { ArgumentsOf, FunctionName, ItemOf, ResultOf } from "./typed.js";
 import type { Offers } from "./worker.js";
 
 /**
@@ -20,8 +21,10 @@ import type { Offers } from "./worker.js";
  *     const cluster = new Cluster("ws://127.0.0.1:6747");
  *     console.log(await cluster.call("add", 1, 2));
  *     cluster.close();
+ *
+ * To check names, arguments and results at compile time, set Paths to the paths type that openapi-typescript generates.
  */
-export class Cluster {
+export class Cluster<Paths = Untyped> {
   // These fields are not #private, because views inherit them. Read the connection through unwrap.
   /** @internal */
   readonly connection: Connection;
@@ -53,24 +56,30 @@ export class Cluster {
   }
 
   /** Calls a function and returns its result. One argument may be an iterator, a stream or a Blob, which is streamed. */
-  async call<T = Untyped>(fun: string, ...args: unknown[]): Promise<T> {
-    const request = this.request();
+  async call<T = Untyped, Name extends FunctionName<Paths> = FunctionName<Paths>>(
+    fun: Name,
+    ...args: ArgumentsOf<Paths, Name>
+  ): Promise<ResultOf<Paths, Name, T>> {
+    const request: Request = this.request();
     const { name } = request.add(fun, ...args);
-    return (await this.execute(request.message()))[name] as T;
+    return (await this.execute(request.message()))[name] as ResultOf<Paths, Name, T>;
   }
 
   /** Calls a function that returns a stream, and yields its items. Leaving the loop cancels the call. */
-  stream<T = Untyped>(fun: string, ...args: unknown[]): AsyncGenerator<T, void> {
+  stream<T = Untyped, Name extends FunctionName<Paths> = FunctionName<Paths>>(
+    fun: Name,
+    ...args: ArgumentsOf<Paths, Name>
+  ): AsyncGenerator<ItemOf<Paths, Name, T>, void> {
     const message = () => {
-      const request = this.request();
+      const request: Request = this.request();
       request.add(fun, ...args);
       return request.message();
     };
-    return streamItems(unwrap(this).connection, message, this.settings) as AsyncGenerator<T, void>;
+    return streamItems(unwrap(this).connection, message, this.settings) as AsyncGenerator<ItemOf<Paths, Name, T>, void>;
   }
 
   /** Returns an empty call graph. */
-  request(): Request {
+  request(): Request<Paths> {
     return new Request(this);
   }
 

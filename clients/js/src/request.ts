@@ -9,16 +9,21 @@ import type { Cluster } from "./cluster.js";
 import type { Outgoing } from "./exchange.js";
 import type { CallOptions, LeftOut } from "./options.js";
 import type { Fields, Incoming, Untyped, WireCommand, WireRequest } from "./protocol.js";
+import type { ArgumentsOf, FunctionName } from "./typed.js";
 import type { Path, Stream } from "./values.js";
 
-/** Keyword arguments, as the last argument of a call. */
-export class Keywords {
+/** Keyword arguments, as the last argument of a call. Values is inferred from the function that is called. */
+export class Keywords<Values extends object = object> {
   [name: string]: unknown;
+  declare readonly [keywordTypes]: Values;
 
-  constructor(values: object = {}) {
+  // The index keeps Values from being inferred from the argument, which would accept a misspelled name.
+  constructor(values: [Values][Values extends unknown ? 0 : never] = {} as Values) {
     for (const [name, value] of Object.entries(values)) setOwn(this, name, value);
   }
 }
+
+declare const keywordTypes: unique symbol;
 
 /** A command of a request. As an argument of another command, it stands for its result. */
 export class Command {
@@ -176,25 +181,25 @@ function partOf(value: unknown, step: string | number): unknown {
 const maxNamePrefix = 240; // leaves room for a number in the 256 characters of a name
 
 /** A call graph. Each command starts as soon as the results that it uses are ready. */
-export class Request {
+export class Request<Paths = Untyped> {
   readonly #cluster: Cluster;
   readonly #commands: WireCommand[] = [];
   readonly #names = new Set<string>();
   readonly #returned: string[] = [];
   #input?: Stream | Blob;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: Cluster<Paths>) {
     this.#cluster = cluster;
     allowProxies(this);
   }
 
   /** Adds a call of a function. Its arguments may contain other commands, at any depth. */
-  add(fun: string, ...args: unknown[]): Command {
+  add<Name extends FunctionName<Paths>>(fun: Name, ...args: ArgumentsOf<Paths, Name, Command>): Command {
     return unwrap(this).#add([], fun, args);
   }
 
   /** Like add, for a function that has these locs. */
-  addAt(locs: string | readonly string[], fun: string, ...args: unknown[]): Command {
+  addAt<Name extends FunctionName<Paths>>(locs: string | readonly string[], fun: Name, ...args: ArgumentsOf<Paths, Name, Command>): Command {
     return unwrap(this).#add(locs, fun, args);
   }
 
