@@ -56,8 +56,14 @@ class Dialer:
         if settings.ssl and not secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
         subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else []
-        shuffle = self._order.has_connected
-        websocket = await open_websocket(url, self._tls, subprotocols, settings.max_message_bytes, shuffle=shuffle)
+        websocket = await open_websocket(
+            url,
+            self._tls,
+            subprotocols,
+            settings.max_message_bytes,
+            shuffle=self._order.has_connected,
+            has_token=credential is not None,
+        )
         connection = Connection(websocket, redact(url), settings, handler)
         if credential is not None:
             try:

@@ -17,6 +17,7 @@ import websockets.version
 from websockets.uri import WebSocketURI, parse_uri
 
 from ._addresses import open_socket
+from ._handshake import Head
 from ._websocket import WebSocket
 
 MAX_REDIRECTS = 10
@@ -27,34 +28,51 @@ _USE_PROXIES = int(websockets.version.version.partition(".")[0]) >= 15
 
 
 async def open_websocket(
-    url: str, tls: Callable[[], ssl.SSLContext], subprotocols: Sequence[str], max_size: int, *, shuffle: bool
+    url: str,
+    tls: Callable[[], ssl.SSLContext],
+    subprotocols: Sequence[str],
+    max_size: int,
+    *,
+    shuffle: bool,
+    has_token: bool,
 ) -> WebSocket:
     """Returns an open websocket, or raises OSError or one of the websockets package's exceptions.
 
-    With shuffle, the host's addresses are tried in random order.
+    With shuffle, the host's addresses are tried in random order. A client that has a token follows no redirect,
+    because the token is meant only for the URL that the program has named.
     """
     uri = parse_uri(url)
     for _ in range(MAX_REDIRECTS):
         websocket = WebSocket(uri, subprotocols, max_size)
         try:
             websocket.start(await _connect(websocket, uri, tls() if uri.secure else None, shuffle))
-            response = await websocket.handshake
+            reason = await websocket.handshake
         except BaseException:
             websocket.abort("canceled")
             raise
         if websocket.is_open:
             return websocket
         websocket.abort("handshake failed")
-        if response is None or response.status_code == 400:  # 400 is how a TLS server rejects plain HTTP
-            hint = "" if uri.secure else "; if the node uses TLS, use wss://"
-            raise ConnectionError(f"no valid response to the websocket handshake{hint}")
-        if not (300 <= response.status_code < 400 and "Location" in response.headers):
-            raise ConnectionError(f"websocket handshake failed with HTTP {response.status_code}")
-        url, was_secure = urllib.parse.urljoin(url, response.headers["Location"]), uri.secure
+        location = websocket.head.redirect
+        if location is None or has_token:
+            raise ConnectionError(_handshake_failure(websocket.head, uri.secure, reason))
+        url, was_secure = urllib.parse.urljoin(url, location), uri.secure
         uri = parse_uri(url)
         if was_secure and not uri.secure:
             raise ConnectionError("redirected from wss:// to ws://")
     raise ConnectionError(f"more than {MAX_REDIRECTS} redirects")
+
+
+def _handshake_failure(head: Head, secure: bool, reason: str) -> str:
+    tls_hint = "" if secure else "; if the node uses TLS, use wss://"
+    if head.status is None:
+        return f"no valid response to the websocket handshake{tls_hint}"
+    if head.status == 101:
+        return f"websocket handshake failed: {reason or 'the connection has ended'}"
+    failure = f"websocket handshake failed with HTTP {head.status}"
+    if head.redirect is not None:
+        return f"{failure}; a client with a token follows no redirect, so give it the final URL"
+    return failure + tls_hint if head.status == 400 else failure  # 400 is how a TLS server rejects plain HTTP
 
 
 async def _connect(

@@ -19,13 +19,13 @@ from typing import TYPE_CHECKING, cast
 
 import websockets.client
 from websockets.frames import Frame, Opcode
-from websockets.http11 import Response
 from websockets.typing import Subprotocol
 from websockets.uri import WebSocketURI
 
 from ._errors import describe
 from ._frames import ControlFrame, Reader, data_frame
 from ._gevent import real_selector
+from ._handshake import Head
 from ._loops import resolve
 from ._values import Encoded
 
@@ -102,9 +102,10 @@ class WebSocket(asyncio.BufferedProtocol):
         self._closing = False
         self._ended = False
 
+        self.head = Head()  # of the response to the handshake
         self.batch_writes = False
         self.reads = 0  # increases whenever bytes arrive
-        self.handshake: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
+        self.handshake: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # why it failed, or ""
         # It gets a message and its size in bytes, and must not keep a memoryview.
         self.on_message: Callable[[str | memoryview, int], None] = lambda *_: None
         self.on_end: Callable[[str], None] = lambda _: None
@@ -190,7 +191,7 @@ class WebSocket(asyncio.BufferedProtocol):
             if self in _open:
                 _open.discard(self)
                 self._transport.abort()
-            resolve(self.handshake, None)
+            resolve(self.handshake, reason)
             self.on_end(reason)
 
     def _flush(self) -> None:
@@ -245,11 +246,12 @@ class WebSocket(asyncio.BufferedProtocol):
         self._write()
 
     def _receive(self, data: memoryview) -> None:
-        while data and not self._ended and self._protocol.state.name == "CONNECTING":
-            # Line by line, because frames may follow the handshake's response.
-            line, newline, _ = bytes(data[:1024]).partition(b"\n")
-            self._receive_control(line + newline)
-            data = data[len(line + newline) :]
+        if not self.head.complete:
+            data = self.head.feed(data)
+            if self.head.complete:
+                self._finish_handshake()
+            if not self.is_open:
+                return
         messages = 0
         for message in self._reader.feed(data):
             if self._ended:
@@ -263,14 +265,19 @@ class WebSocket(asyncio.BufferedProtocol):
             self._batch_until = time.monotonic() + _BATCH_TIME
             self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken
 
+    def _finish_handshake(self) -> None:
+        if self.head.status != 101:
+            self.abort("rejected")
+            return
+        self._receive_control(self.head.data)
+        resolve(self.handshake, "")
+
     def _receive_control(self, data: bytes) -> None:
         protocol = self._protocol
         protocol.receive_data(data)
         self._write()
         for event in protocol.events_received():
-            if isinstance(event, Response):
-                resolve(self.handshake, event)
-            elif isinstance(event, Frame) and event.opcode is Opcode.PONG and event.data == self._awaited_pong:
+            if isinstance(event, Frame) and event.opcode is Opcode.PONG and event.data == self._awaited_pong:
                 self._awaited_pong = None
                 self._flush()
         if protocol.close_rcvd is not None:
