@@ -6,6 +6,7 @@ import base64
 import datetime
 import decimal
 import json
+import marshal
 import re
 import uuid
 from typing import Any
@@ -26,6 +27,10 @@ def plain(value: Any) -> str | None:
         if _NON_STRING_KEY.search(text):
             # The encoder writes the keys 1 and "1" alike. Sorting fails for any dict that mixes the two kinds.
             _dumps_sorted(value)
+        if "{}" in text:
+            # The encoder also writes that for a subclass of dict that keeps its items elsewhere, such as Flask's
+            # request.values. This fails for any subclass.
+            marshal.dumps(value)
     except (TypeError, ValueError, RecursionError):
         return None
     return text

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import dataclasses
 import importlib
+from collections.abc import Mapping
 from typing import Any
 
 
@@ -33,6 +35,22 @@ def dump_field(model: Any, value: Any) -> Any:
     if hasattr(model, "model_dump"):
         return importlib.import_module("pydantic_core").to_jsonable_python(value)
     return importlib.import_module(f"{_package(type(model))}.json").pydantic_encoder(value)
+
+
+def is_dumped_iterator(value: Any) -> bool:
+    """Reports whether a value is what pydantic 2 makes of any iterator, even of a file, whose lines it then yields."""
+    return type(value).__name__ == "SerializationIterator"
+
+
+def holds_file(value: Any) -> bool:
+    """Reports whether a model has a file among its values, at any depth."""
+    if isinstance(value, Mapping):
+        return any(map(holds_file, value.values()))
+    if isinstance(value, list | tuple | set | frozenset) or is_model(type(value)):  # a model yields its fields
+        return any(map(holds_file, value))
+    if dataclasses.is_dataclass(value):
+        return any(holds_file(getattr(value, field.name, None)) for field in dataclasses.fields(value))
+    return callable(getattr(value, "read", None))
 
 
 def validate(cls: Any, value: Any) -> Any:

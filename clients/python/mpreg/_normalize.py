@@ -21,7 +21,7 @@ from . import _arrays, _models
 
 _SCALARS = frozenset({type(None), bool, int, float, str})
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
-_INPUT_HINT = " here; only one positional argument of call or stream can be an input stream"
+_INPUT_HINT = "; only one positional argument of call or stream can be an input stream"
 
 
 class Reference:
@@ -141,6 +141,10 @@ class Normalizer:
         )
         if self._model is None:
             raise unsupported
+        if isinstance(value, Iterator) and _models.is_dumped_iterator(value):
+            if _models.holds_file(self._model):
+                raise TypeError(f"cannot send {self._position()}: the model holds a file{_INPUT_HINT}")
+            return self._list(list(value))
         try:
             value = _models.dump_field(self._model, value)
         except (TypeError, ValueError):

@@ -126,8 +126,10 @@ class Arguments:
     def __init__(self, args: Sequence[Any], kwargs: Mapping[str, Any], allow_input: bool = False) -> None:
         self.refs: dict[str, Reference] = {}
         self.source: Source | None = None
-        self._text = _json.plain({"args": args, "kwargs": kwargs})
-        if self._text is None:
+        self._text: str | None = None
+        if (positional := _json.plain(args)) and (named := _json.plain(kwargs) if kwargs else "{}"):
+            self._text = f'"args":{positional},"kwargs":{named}'
+        else:
             self._args = [self._positional(i, value, allow_input) for i, value in enumerate(args)]
             self._kwargs = {key: snapshot(value, f"/kwargs/{escape(key)}", self.refs) for key, value in kwargs.items()}
 
@@ -143,7 +145,7 @@ class Arguments:
     def write(self, writer: _Writer, command: str) -> str:
         """Returns the members args and kwargs of the command at the given pointer."""
         if self._text is not None:
-            return self._text[1:-1]
+            return self._text
         args = (writer.value(value, f"{command}/args/{i}") for i, value in enumerate(self._args))
         kwargs = (
             f"{_json.dumps(key)}:{writer.value(value, f'{command}/kwargs/{escape(key)}')}"

@@ -2,11 +2,12 @@
 
 import dataclasses
 import datetime
+import io
 import json
 import sys
 import unittest
 from decimal import Decimal
-from typing import Literal
+from typing import Any, Literal
 from unittest import mock
 
 import mpreg
@@ -90,7 +91,26 @@ class UnionTest(unittest.TestCase):
         self.assertIsInstance(convert(wide | narrow, sent(narrow(x=1))), narrow)
 
 
+class SubclassTest(unittest.TestCase):
+    def test_dict_that_keeps_its_items_elsewhere(self):
+        class Combined(dict):
+            def items(self):
+                return [("a", 1)]
+
+        self.assertEqual(sent([Combined(), {}]), [{"a": 1}, {}])
+        command = {"arguments": _values.Arguments([Combined()], {"k": Combined()})}
+        message = json.loads(_values.encode_request({"role": "rpc", "cmds": [{"fun": "f", **command}]}, attach=False))
+        self.assertEqual(message["cmds"], [{"fun": "f", "args": [{"a": 1}], "kwargs": {"k": {"a": 1}}}])
+
+
 class ModelTest(unittest.TestCase):
+    @needs_pydantic_2
+    def test_file_is_not_sent_as_its_lines(self):
+        model = pydantic.create_model("Holder", value=(Any, ...))
+        for value in io.BytesIO(b"a\nb"), {"files": [io.StringIO("a")]}:
+            self.assertRaisesRegex(TypeError, "/value.*holds a file", sent, model(value=value))
+        self.assertEqual(sent(model(value=iter([1, b"a"]))), {"value": [1, "YQ=="]})
+
     @needs_pydantic_2
     def test_aliases(self):
         for name, options in [
