@@ -17,16 +17,13 @@ from ._connection import Message
 from ._errors import UNAVAILABLE, Error, log, not_executed
 from ._exchange import Exchange
 from ._graph import Graph, Results
-from ._loops import post, runs_here
+from ._loops import POLL_INTERVAL, post, runs_here
 from ._streams import Interrupt, Stream
 from ._wakeup import Wakeup
 from ._window import Window
 
 if TYPE_CHECKING:
     from typing_extensions import Self
-
-# Seconds between checks that the loop still exists. It also lets Ctrl-C through on Windows.
-_POLL_INTERVAL = 0.25
 
 
 class _Kind(enum.Enum):
@@ -54,7 +51,7 @@ class _Inbox:
     def get(self, loop: asyncio.AbstractEventLoop) -> tuple[_Kind, Any]:
         """Returns the next entry, which is an END without a response if the loop has closed."""
         while not self.forked:
-            if self._wakeup.wait(self._entries.__len__, _POLL_INTERVAL):
+            if self._wakeup.wait(self._entries.__len__, POLL_INTERVAL):
                 return self._entries.popleft()
             if loop.is_closed() and not self._entries:
                 return _Kind.END, None

@@ -15,7 +15,7 @@ from ._dialer import Dialer
 from ._errors import UNAVAILABLE, Error, not_executed
 from ._exchange import Exchange, RetryPolicy
 from ._loops import background_loop, post, running_loop
-from ._options import OptionChanges, Options
+from ._options import OptionChanges, Options, to_count, to_seconds
 from ._pool import Pinned, Pool
 from ._settings import LARGEST, Settings, TokenSource, split_urls
 
@@ -178,8 +178,16 @@ class View:
             ping_timeout: Further seconds of silence before it drops the connection.
             max_message_bytes: The size of the largest message that the client accepts.
         """
+        if ssl and not isinstance(ssl, bool) and not hasattr(ssl, "wrap_bio"):  # gevent replaces the class
+            raise TypeError(f"ssl must be an SSLContext or True, not {type(ssl).__name__}")
         settings = Settings(
-            split_urls(urls), token, ssl, connect_timeout, ping_interval, ping_timeout, max_message_bytes
+            split_urls(urls),
+            token,
+            ssl,
+            to_seconds("connect_timeout", connect_timeout),
+            to_seconds("ping_interval", ping_interval),
+            to_seconds("ping_timeout", ping_timeout),
+            to_count("max_message_bytes", max_message_bytes),
         )
         self._client: Client = PooledClient(settings if urls else settings.with_environment())
         self._options = Options()

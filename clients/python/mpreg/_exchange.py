@@ -6,7 +6,6 @@ import asyncio
 import enum
 import math
 import random
-import re
 import time
 from collections.abc import Callable
 from typing import Any
@@ -37,8 +36,6 @@ MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overload
 DEADLINE_GRACE = 0.05
 
 _STREAM_FIELDS: Message = {"stream": True, "window": WINDOW, "window_bytes": WINDOW_BYTES}
-# How released nodes reject a request with an input stream: they know either no such field, or no strict mode.
-_UNKNOWN_INPUT = re.compile(r'unknown field|"strict"')
 
 Item = tuple[Any, int]  # a stream item and the size of its message
 
@@ -174,7 +171,8 @@ class Exchange:
         failure = from_wire(response["error"])
         if self._input_failure is not None:
             failure.__cause__ = self._input_failure
-        elif self._upload and failure.code == INVALID_REQUEST and _UNKNOWN_INPUT.search(failure.message):
+        elif self._upload and failure.code == INVALID_REQUEST and "refs" in failure.message:
+            # Released nodes know either no strict mode, or in that mode no field "input".
             return Error(failure.code, f"the node is too old for input streams: {failure.message}", failure.details)
         return failure
 

@@ -9,6 +9,7 @@ import inspect
 from collections.abc import Callable, Iterable
 from typing import Any, TypeVar, overload
 
+from ._options import to_count, to_flag, to_text
 from ._signature import Signature, layers
 from ._values import encode
 
@@ -31,8 +32,20 @@ class Declaration:
     max_concurrent: int = 0
     strict: bool = False
 
+    @property
+    def identity(self) -> tuple[str, frozenset[str]]:
+        """What a node identifies a registration by."""
+        return self.name, frozenset(self.locs)
+
+    def redefines(self, earlier: Declaration) -> bool:
+        """Reports whether a module has defined a function again. The closures of a factory are distinct functions."""
+        if self is earlier or self.identity != earlier.identity:
+            return False
+        return _path(self.run) == _path(earlier.run) and "<locals>" not in _path(self.run)
+
 
 _declared: list[Declaration] = []
+observers: list[Callable[[Declaration], None]] = []  # called for each new declaration, in the declaring thread
 
 
 @overload
@@ -56,12 +69,24 @@ def function(
         return function(name=name, idempotent=idempotent, max_concurrent=max_concurrent, strict=strict)(locs[0])
     if not all(isinstance(loc, str) for loc in locs):
         raise TypeError(f"locs must be strings, got {locs!r}")
+    name = to_text("name", name)
+    idempotent = to_flag("idempotent", idempotent)
+    max_concurrent = to_count("max_concurrent", max_concurrent or 0)
+    strict = to_flag("strict", strict)
 
     def declare(run: F) -> F:
-        _declared.append(Declaration(run, name or _name(run), locs, idempotent, max_concurrent, strict))
+        declaration = Declaration(run, name or _name(run), locs, idempotent, max_concurrent, strict)
+        _declared.append(declaration)
+        for observer in list(observers):
+            observer(declaration)
         return run
 
     return declare
+
+
+def _path(run: Any) -> str:
+    *_, defined = layers(run)
+    return f"{getattr(defined, '__module__', '')}.{getattr(defined, '__qualname__', id(defined))}"
 
 
 def _name(run: Any) -> str:
@@ -73,16 +98,21 @@ def _name(run: Any) -> str:
 
 
 def declarations(functions: Iterable[Callable[..., Any]] | None) -> list[Declaration]:
-    """Returns the declarations of the given functions, which need not be decorated, or of all decorated ones."""
-    if functions is None:
-        return list(_declared)
-    return [d for run in functions for d in [d for d in _declared if d.run == run] or [Declaration(run, _name(run))]]
+    """Returns the declarations of the given functions, which need not be decorated, or of all decorated ones.
+
+    Of several with the same name and locs, it returns the last, as a later def replaces an earlier one.
+    """
+    found = list(_declared)
+    if functions is not None:
+        found = [d for run in functions for d in [d for d in found if d.run == run] or [Declaration(run, _name(run))]]
+    return list({declaration.identity: declaration for declaration in found}.values())
 
 
 class Registration:
     """A function that a worker provides. It outlives connections, and so does its concurrency limit."""
 
     def __init__(self, declaration: Declaration) -> None:
+        self.declaration = declaration
         self.run, self.name, self.locs = declaration.run, declaration.name, frozenset(declaration.locs)
         self.signature = Signature(self.run, declaration.strict)
         self.is_async = _is_async(self.run)

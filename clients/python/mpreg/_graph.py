@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NoReturn, SupportsIndex, cast
 
 from ._errors import Error, from_wire
-from ._options import Options, to_key, to_locs, to_seconds
+from ._options import Options, to_count, to_key, to_locs, to_seconds
 from ._upload import Upload
 from ._values import Arguments, Reference, Source
 
@@ -86,7 +86,7 @@ class Command(Reference):
         fields = self._own_fields()
         fields["at_each"] = list(to_locs(locs))
         if require_shards:
-            fields["require_shards"] = require_shards
+            fields["require_shards"] = to_count("require_shards", require_shards)
         return self
 
     def optional(self, fallback: Any = None, *, timeout: float | None = None) -> Command:

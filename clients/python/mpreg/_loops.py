@@ -17,6 +17,9 @@ from . import _gevent
 
 T = TypeVar("T")
 
+# Seconds between a blocked thread's checks that the loop still exists. It also lets Ctrl-C through on Windows.
+POLL_INTERVAL = 0.25
+
 
 def running_loop() -> asyncio.AbstractEventLoop | None:
     """Returns the event loop of this thread, if one is running."""

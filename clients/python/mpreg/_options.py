@@ -11,6 +11,8 @@ from typing import Any, Literal, TypedDict
 
 EventHandler = Callable[[dict[str, Any]], object]
 
+_UNLIMITED = (1 << 31) - 1  # the largest that a 32-bit node can read
+
 
 class OptionChanges(TypedDict, total=False):
     """The keywords of `Cluster.options`."""
@@ -87,6 +89,12 @@ def _checked(name: str, value: Any) -> Any:
             if not 0 <= (delay := to_seconds(name, value)) < math.inf:
                 raise ValueError(f"hedge must be True or a delay in seconds, not {value!r}")
             return delay
+        case "wait" | "idempotent":
+            return to_flag(name, value)
+        case "node" | "cluster_id":
+            return to_text(name, value)
+        case "headers" if value is not None:
+            return _checked_headers(value)
         case "codec" if value not in (None, "json", "cbor"):
             raise ValueError(f'codec must be "json" or "cbor", not {value!r}')
         case "on_event" if not (value is None or callable(value)):
@@ -99,6 +107,40 @@ def _checked(name: str, value: Any) -> Any:
         hint = f"did you mean {similar[0]!r}?" if similar else f"the options are {', '.join(known)}"
         raise TypeError(f"unknown option {name!r}; {hint}")
     return value
+
+
+def _checked_headers(headers: Any) -> Any:
+    try:
+        copy = dict(headers)
+    except (TypeError, ValueError):
+        raise TypeError(f"headers must be a mapping, not {type(headers).__name__}") from None
+    for name, value in copy.items():
+        to_text(f"the header {name!r}", value)
+    return headers if isinstance(headers, Mapping) else copy  # an iterator of pairs is used up
+
+
+def to_flag(name: str, value: object) -> bool:
+    """Returns the truth of a value, unless it is text that may mean the opposite, such as "false"."""
+    if isinstance(value, str) and value.lower() not in ("", "1", "true", "yes", "on"):
+        raise TypeError(f"{name} must be True or False, not {value!r}")
+    return bool(value)
+
+
+def to_text(name: str, value: object) -> str:
+    """Returns a string, or "" for None."""
+    if not (value is None or isinstance(value, str)):
+        raise TypeError(f"{name} must be a string, not {type(value).__name__}")
+    return value or ""
+
+
+def to_count(name: str, value: object) -> int:
+    """Returns a whole number as an int. That includes 1e8, and infinity as a number that nothing reaches."""
+    if not isinstance(value, numbers.Real):
+        raise TypeError(f"{name} must be a whole number, not {type(value).__name__}")
+    number = _UNLIMITED if value == math.inf else float(value)
+    if number % 1 != 0 or number < 0:
+        raise ValueError(f"{name} must be a whole number, not {value!r}")
+    return int(number)
 
 
 def to_locs(value: str | Iterable[str]) -> tuple[str, ...]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import os
 import signal
@@ -11,6 +12,7 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ._loops import POLL_INTERVAL, post, running_loop, start_thread
 from ._worker import Worker
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -23,11 +25,38 @@ def serve(*urls: str, **options: Any) -> None:
     """Runs a Worker with these arguments until the program is interrupted or terminated.
 
     The first SIGINT or SIGTERM lets the running calls finish, and a second one ends the program at once. Outside
-    the main thread, signals are left alone.
+    the main thread, signals are left alone. Where an event loop is already running, as in a notebook, it serves until
+    KeyboardInterrupt.
     """
-    if not _imported_by_child():
+    if _imported_by_child():
+        return
+    if running_loop() is not None:
+        _serve_in_thread(Worker(*urls, **options))
+    else:
         # Inside the loop, the handler for SIGINT is that of asyncio.run, which would be of no use to a child.
         asyncio.run(_serve(Worker(*urls, **options), {number: signal.getsignal(number) for number in _SIGNALS}))
+
+
+def _serve_in_thread(worker: Worker) -> None:
+    loop: concurrent.futures.Future[asyncio.AbstractEventLoop] = concurrent.futures.Future()
+    outcome: concurrent.futures.Future[None] = concurrent.futures.Future()
+
+    async def main() -> None:
+        loop.set_result(asyncio.get_running_loop())
+        await worker.serve()
+
+    def run() -> None:
+        try:
+            outcome.set_result(asyncio.run(main()))
+        except BaseException as failure:
+            outcome.set_exception(failure)
+
+    start_thread(run, "mpreg worker")
+    with contextlib.suppress(KeyboardInterrupt):
+        while not outcome.done():
+            concurrent.futures.wait([outcome], POLL_INTERVAL)
+    post(loop.result(), worker._leaving.set)
+    outcome.result()
 
 
 def _imported_by_child() -> bool:

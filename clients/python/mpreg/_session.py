@@ -31,8 +31,12 @@ class Session:
         cluster: Cluster,
         registrations: Mapping[str, Sequence[Registration]],
         threads: Mapping[str, concurrent.futures.Executor],
+        cluster_id: str,
     ) -> None:
         self._cluster, self._registrations, self._threads = cluster, registrations, threads
+        self._cluster_id = cluster_id
+        self._registering = asyncio.Lock()
+        self._leaving = False
         self._loop = asyncio.get_running_loop()
         self._calls: dict[str, Execution] = {}  # bounded by the node's limits
         self._calls_changed = asyncio.Event()
@@ -51,25 +55,43 @@ class Session:
         self.connection = await self._cluster._client.dialer.connect(self._receive)
         self.connection.closed.add_done_callback(lambda _: self._cancel_calls())
 
-    async def register(self, cluster_id: str) -> None:
+    async def register(self) -> None:
         """Registers the functions. If that fails, it raises Error, with code UNAVAILABLE if a retry may help."""
+        async with self._registering:
+            for offers in _batches([r.offer for named in self._registrations.values() for r in named]):
+                await self._offer(offers)
+
+    def update(self, registration: Registration) -> None:
+        """Starts to replace what the node knows about a function."""
+        if not self.connection.closed.done():
+            self.connection.spawn(self._update(registration))
+
+    async def _update(self, registration: Registration) -> None:
+        try:
+            async with self._registering:  # or a later batch of the first registration could undo this
+                if not self._leaving:
+                    await self._offer([registration.offer])
+        except Error as error:
+            log.warning("mpreg: %s", error.message)
+
+    async def _offer(self, offers: list[dict[str, Any]]) -> None:
         features = {"answers_canceled": True, "drain_notice": True, "adaptive_window": True}
-        hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, **features}
-        if cluster_id:
-            hello["cluster_id"] = cluster_id
-        for offers in _batches([r.offer for named in self._registrations.values() for r in named]):
-            error = await self._ask(hello | {"offers": offers})
-            if error and error["code"] == RESOURCE_EXHAUSTED:
-                log.warning("mpreg: cannot register functions: %s; retrying without their signatures", error["message"])
-                for offer in offers:  # for later connections too, because the node may be closing this one
-                    offer.pop("schema", None)
-                    offer.pop("signature", None)
-                error = await self._ask(hello | {"offers": offers})
-            if error:
-                raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
+        hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, **features, "offers": offers}
+        if self._cluster_id:
+            hello["cluster_id"] = self._cluster_id
+        error = await self._ask(hello)
+        if error and error["code"] == RESOURCE_EXHAUSTED:
+            log.warning("mpreg: cannot register functions: %s; retrying without their signatures", error["message"])
+            for offer in offers:  # for later connections too, because the node may be closing this one
+                offer.pop("schema", None)
+                offer.pop("signature", None)
+            error = await self._ask(hello)
+        if error:
+            raise Error(error["code"], f"cannot register functions: {error['message']}", error.get("details"))
 
     async def leave(self, *, retire: bool = False) -> None:
         """Unregisters the functions, finishes the calls, and closes the connection when their responses are written."""
+        self._leaving = True
         goodbye: dict[str, Any] = {"what": "GOODBYE"}
         if retire:  # only a GOODBYE that names the functions retires their shards
             goodbye["offers"] = [{"fun": name} for name in self._registrations]

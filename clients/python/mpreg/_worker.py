@@ -18,7 +18,9 @@ from typing import Any
 from ._cluster import Cluster
 from ._errors import UNAVAILABLE, Error, log
 from ._exits import guard_tasks
-from ._function import Registration, declarations
+from ._function import Declaration, Registration, declarations, observers
+from ._loops import post
+from ._options import to_flag, to_text
 from ._session import Session
 from ._threads import ThreadPool
 
@@ -30,6 +32,7 @@ _MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0  # seconds
 class Worker:
     """Provides functions to the cluster: those that are listed, or else all that mpreg.function has marked so far.
 
+    Without a list, it also follows later definitions of those functions, as from a notebook cell that is run again.
     The URLs and the other options are those of Cluster. cluster_id defaults to the variable MPREG_CLUSTER_ID.
     """
 
@@ -41,7 +44,7 @@ class Worker:
         self.cluster = Cluster(*urls, **options)
         self._shared_pool = ThreadPool(size)
         self.threads: concurrent.futures.Executor = self._shared_pool
-        self._cluster_id = cluster_id or os.environ.get("MPREG_CLUSTER_ID", "")
+        self._cluster_id = to_text("cluster_id", cluster_id) or os.environ.get("MPREG_CLUSTER_ID", "")
         self._registrations: dict[str, list[Registration]] = {}
         for declaration in sorted(declarations(functions or None), key=lambda d: len(d.locs)):
             self._registrations.setdefault(declaration.name, []).append(Registration(declaration))
@@ -54,6 +57,7 @@ class Worker:
         self._leaving, self._stopped = asyncio.Event(), asyncio.Event()
         self._stopped.set()
         self._retire = False
+        self._follows_definitions = not functions
 
     async def serve(self) -> None:
         """Serves until leave is called, and reconnects whenever necessary. It raises Error if retrying cannot help.
@@ -69,7 +73,11 @@ class Worker:
             threading.Thread(target=self._watch_stdin, args=(loop, pipe), name="mpreg stdin", daemon=True).start()
         registering = asyncio.create_task(self._stay_registered())
         leaving = asyncio.create_task(self._leaving.wait())
+        observer = functools.partial(post, loop, self._redefine)
+        observers.append(observer)
         try:
+            for declaration in declarations(None):
+                self._redefine(declaration)
             await _first_of(registering, leaving)
             registering.cancel()
             await _first_of(registering)
@@ -78,6 +86,7 @@ class Worker:
             if not registering.cancelled():
                 registering.result()
         finally:
+            observers.remove(observer)
             registering.cancel()
             leaving.cancel()
             for session in self._sessions:
@@ -89,9 +98,18 @@ class Worker:
 
         Fan-outs report a shard that no other worker provides as missing, unless retire is set.
         """
-        self._retire = self._retire or retire
+        self._retire = self._retire or to_flag("retire", retire)
         self._leaving.set()
         await self._stopped.wait()
+
+    def _redefine(self, declaration: Declaration) -> None:
+        """Replaces the earlier definition of a function, if there is one. Its running calls finish."""
+        named = self._registrations.get(declaration.name, [])
+        for i, old in enumerate(named):
+            if self._follows_definitions and declaration.redefines(old.declaration):
+                named[i] = Registration(declaration)
+                if self._sessions and not self._leaving.is_set():
+                    self._sessions[-1].update(named[i])
 
     async def _stay_registered(self) -> None:
         # The messages have a prefix because logging prints them without the logger's name by default.
@@ -121,11 +139,11 @@ class Worker:
     async def _open_session(self) -> Session:
         pools = self._pools if self.threads is self._shared_pool else {}
         threads = {name: pools.get(name, self.threads) for name in self._registrations}
-        session = Session(self.cluster, self._registrations, threads)
+        session = Session(self.cluster, self._registrations, threads, self._cluster_id)
         await session.connect()
         self._sessions = [*(other for other in self._sessions if not other.finished), session]
         try:
-            await session.register(self._cluster_id)
+            await session.register()
         except Error:
             await session.leave()  # an earlier HELLO may have succeeded
             raise

@@ -98,6 +98,43 @@ class DialTest(AsyncCase):
         self.assertEqual(await self.cluster(old).call("f", 1), 1)
         self.assertIn("GET /rpc ", new.peers[0].head)
 
+    async def test_token_follows_no_redirect(self):
+        old, new = self.node(), self.node()
+        for location, token in itertools.product((new.url, "/rpc"), ("secret", lambda: "secret")):
+            old.reject = lambda _, location=location: f"302 Found\r\nlocation: {location}"
+            error = await self.fails(self.cluster(old, token=token).call("f"), mpreg.UNAVAILABLE, "no")
+            self.assertIn("HTTP 302; a client with a token follows no redirect", error.message)
+        self.assertEqual((len(old.peers), new.peers), (4, []))
+
+    async def test_status_of_a_rejection_does_not_depend_on_its_body(self):
+        async def reject(reader, writer):
+            await reader.readuntil(b"\r\n\r\n")
+            for i in range(0, len(response), 7):
+                writer.write(response[i : i + 7])
+                await asyncio.sleep(0)
+            with contextlib.suppress(OSError):
+                await reader.read()  # the body never ends
+            writer.close()
+
+        async with await asyncio.start_server(reject, "127.0.0.1", 0) as server:
+            url = f"ws://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            for response, want in [  # noqa: B007 - reject reads it
+                (b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\nno", "with HTTP 403"),
+                (b"HTTP/1.1 502 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nno", "with HTTP 502"),
+                (b"HTTP/1.1 503\r\nContent-Length: 99999999\r\n\r\n", "with HTTP 503"),
+                (b"HTTP/1.0 404 Not Found\n\n", "with HTTP 404"),
+                (b"HTTP/1.1 200 OK\r\n\r\n<html>", "with HTTP 200"),
+                (b"HTTP/1.0 400 Bad Request\r\n\r\n", "with HTTP 400; if the node uses TLS, use wss://"),
+                (b"\x15\x03\x03", "no valid response to the websocket handshake; if the node uses TLS, use wss://"),
+            ]:
+                error = await self.fails(self.cluster(url).call("f"), mpreg.UNAVAILABLE, "no")
+                self.assertTrue(error.message.endswith(want), error.message)
+
+    async def test_message_limit_may_be_a_float(self):
+        text = "x" * 500_000
+        for limit in 1e6, float("inf"):
+            self.assertEqual(await self.cluster(self.node(), max_message_bytes=limit).call("f", text), text)
+
     async def test_proxy_is_used_except_for_loopback(self):
         proxy, node = self.node(), self.node()
         with (

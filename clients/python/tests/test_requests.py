@@ -35,6 +35,29 @@ class RequestTest(AsyncCase):
         want |= {"hedge_ms": 20, "headers": {"h": "v"}, "traceparent": "00-1-2-01", "cluster_id": "c"}
         self.assertEqual(message, want)
 
+    async def test_options_of_the_wrong_type(self):
+        for takes, name, values in [
+            (self.client.options, "idempotent", ["false", "0"]),
+            (self.client.options, "wait", ["no"]),
+            (self.client.options, "node", [7, b"a"]),
+            (self.client.options, "cluster_id", [7]),
+            (self.client.options, "headers", ["a=b", {"a": 1}, 7]),
+            (mpreg.Cluster, "max_message_bytes", ["1000", 1000.5, float("nan"), None, 0]),
+            (mpreg.Cluster, "connect_timeout", ["10", None]),
+            (mpreg.Cluster, "ssl", ["ca.pem"]),
+            (mpreg.Worker, "cluster_id", [7]),
+            (mpreg.function, "max_concurrent", ["2", 1.5, -1]),
+            (mpreg.function, "idempotent", ["False"]),
+            (mpreg.function, "name", [7]),
+            (lambda **options: self.client.request().add("f").at_each("a", **options), "require_shards", ["2"]),
+        ]:
+            for value in values:
+                with self.subTest(name, value=value), self.assertRaisesRegex((TypeError, ValueError), name[:-1]):
+                    takes(**{name: value})
+        await self.client.options(wait=1, idempotent=None, node=None, headers=iter([("h", "v")])).call("f")
+        message = self.server.received()[0]
+        self.assertEqual((message["wait_for_route"], message["headers"]), (True, {"h": "v"}))
+
     async def test_command_options(self):
         request = self.client.request()
         files = request.add("list").at("disk").at_each("shard=*", require_shards=2).optional([], timeout=0.5)

@@ -28,6 +28,9 @@ class Node:
         self.closed = self.loop.create_future()
         self.pending = []
 
+    def spawn(self, coroutine):
+        self.task = asyncio.create_task(coroutine)
+
     def next_id(self):
         return str(len(self.pending))
 
@@ -154,6 +157,28 @@ class WorkerTest(WorkerCase):
         for offer_locs, want in ([], "public"), (["eu", "salaries"], "salaries"):
             node.call("w1", "report", locs=["eu"], offer_locs=offer_locs)  # "eu" is a resource of the node
             self.assertEqual((await node.next())["answer"], want)
+
+    async def test_last_definition_is_described_and_run(self):
+        def define(version, *locs):
+            source = f"@mpreg.function(*locs, max_concurrent=2.0)\ndef score(): '{version}'; return '{version}'"
+            exec(source, {"mpreg": mpreg, "locs": locs})
+
+        async def described_and_run(*locs):
+            offers = (await node.confirm("HELLO"))["offers"]
+            node.call("1", "score", offer_locs=locs)
+            return [(offer["doc"], repr(offer["max_concurrent"])) for offer in offers], (await node.next())["answer"]
+
+        define("first")
+        define("gpu", "gpu")
+        define("second")
+        mpreg.function(name="closure")(lambda: "first")
+        node = await self.connect()
+        self.assertEqual(await described_and_run(), ([("second", "2"), ("gpu", "2"), ("", "0")], "second"))
+        mpreg.function(name="closure")(lambda: "for another worker")
+        define("third", "gpu")
+        self.assertEqual(await described_and_run("gpu"), ([("third", "2")], "third"))
+        node.call("2", "closure")
+        self.assertEqual((await node.next())["answer"], "first")
 
     async def test_every_exception_gets_one_response_and_a_traceback(self):
         errors = [SystemExit(3), KeyboardInterrupt(), asyncio.CancelledError(), GeneratorExit(), StopIteration()]
