@@ -50,10 +50,18 @@ func (w *Worker) callWithInput(ctx context.Context, s *slot, call *callState, po
 	if failure := in.failure.Load(); failure != nil {
 		return codec.Value{}, failure
 	}
-	if in.sender.Pulled() {
-		return codec.Value{}, err.WithExecuted(rpcerr.ExecutedYes)
+	if !in.sender.Pulled() {
+		return codec.Value{}, err
 	}
-	return codec.Value{}, err
+	if rejectsItem(err) {
+		err = err.WithDetail("argument", int64(position))
+	}
+	return codec.Value{}, err.WithExecuted(rpcerr.ExecutedYes)
+}
+
+// rejectsItem reports whether a worker's error names an item that does not fit, but not its argument as a Go function's does.
+func rejectsItem(e *rpcerr.Error) bool {
+	return e.Code == rpcerr.InvalidArgument && e.Details["item"] != nil && e.Details["argument"] == nil
 }
 
 // checkInput rejects an input stream that cannot be sent for the declared parameter, which may be nil. The worker would
