@@ -70,6 +70,7 @@ type producer struct {
 	size     func(n int) int // of the padding; may be nil
 	then     func() error    // runs after the last item; may be nil
 	produced atomic.Int64
+	ending   atomic.Bool // ends an endless stream
 	started  atomic.Bool
 	returned atomic.Bool
 }
@@ -77,7 +78,7 @@ type producer struct {
 func (p *producer) all(yield func(json.RawMessage, error) bool) {
 	p.started.Store(true)
 	defer p.returned.Store(true)
-	for n := 0; n != p.items; n++ {
+	for n := 0; n != p.items && !p.ending.Load(); n++ {
 		item := part{N: n}
 		if p.size != nil {
 			item.Padding = strings.Repeat("x", p.size(n))

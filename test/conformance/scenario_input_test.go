@@ -192,7 +192,7 @@ func wantRetryUntilRead(c *cell) {
 func inputBackpressure(c *cell) {
 	const maxAhead = 16 << 20 / itemBytes // the socket buffers of an HTTP caller hold several MiB
 	p, source := c.newProbe(), &producer{items: never, size: func(int) int { return itemBytes }}
-	c.startRunning(source.feeding("consume", p.key, 1), p)
+	req, _ := c.startRunning(source.feeding("consume", p.key, 1), p)
 
 	// The producer has stalled if it makes no progress during a whole other call.
 	var ahead int64
@@ -206,6 +206,9 @@ func inputBackpressure(c *cell) {
 	})
 	p.release()
 	testkit.Eventually(c, "the producer resumes", func() bool { return source.produced.Load() > ahead })
+	source.ending.Store(true)
+	got := c.await(req)
+	c.wantResult(got, source.produced.Load())
 }
 
 func inputMemory(c *cell) {

@@ -212,16 +212,12 @@ var exclusions = []exclusion{
 		[]string{"cli"}, "Gap: the caller cannot send request headers yet.",
 	},
 	{
-		[]string{"input/unsupported", "input/denied", "input-stream/*"},
-		[]string{"python", "python-blocking", "javascript"}, "Gap: the SDK cannot send an input stream yet.",
-	},
-	{
 		[]string{"input/unsupported", "input/denied", "input-stream/rejected", "input-stream/bad-arguments"},
 		[]string{"cli"}, "A pipe accepts input before the process reads it.",
 	},
 	{
 		[]string{"input-stream/hedge"},
-		[]string{"http", "cli", "python", "python-blocking", "javascript"}, "The caller has no option for hedging.",
+		[]string{"http", "cli", "javascript"}, "The suite does not ask this caller for a hedge.",
 	},
 	{
 		[]string{"input-stream/hedge"},
@@ -232,15 +228,11 @@ var exclusions = []exclusion{
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only the Go client has interceptors.",
 	},
 	{
-		[]string{"input/list", "input-stream/*"},
-		[]string{pythonWorker, javascriptWorker}, "Gap: the SDK cannot receive an input stream yet.",
-	},
-	{
 		[]string{"input-stream/client-interceptor"},
 		[]string{"in-process", "client-for"}, "An in-process client takes no interceptors.",
 	},
 	{
-		[]string{"cancel/call", "cancel/nested", "graph/chain-cancel"},
+		[]string{"cancel/call", "cancel/nested", "graph/chain-cancel", "input-stream/cancel"},
 		[]string{"python-blocking"}, "Only a timeout or a signal interrupts a blocking call.",
 	},
 	{
