@@ -269,6 +269,7 @@ const idleTicks = 7; // at a time; about 5 s, which still reveals any stall that
 const maxLateness = 500; // of the timer
 const stallThreshold = maxTickInterval + maxLateness;
 const maxTransferExtensions = 24; // ten minutes with the default timeout
+const minTransferRate = 8; // bytes per millisecond
 
 /**
  * Detects a node that has stopped responding. It counts timer ticks instead of time, because a blocked event loop,
@@ -277,9 +278,9 @@ const maxTransferExtensions = 24; // ten minutes with the default timeout
  */
 class Keepalive {
   #link;
+  #timeout;
   #ticksUntilLost;
   #interval;
-  #enabled;
   #cancelTimer; // undefined once stopped
   #ticks = 1; // that the running timer stands for
   #busyBeforeIdle = 0;
@@ -292,7 +293,7 @@ class Keepalive {
   constructor(link, timeout) {
     this.#link = link;
     this.#interval = Math.min(timeout / 32, maxTickInterval);
-    this.#enabled = timeout < Infinity;
+    this.#timeout = timeout;
     this.#ticksUntilLost = Math.ceil(timeout / this.#interval);
     this.#schedule(1);
   }
@@ -343,7 +344,7 @@ class Keepalive {
 
   #fire() {
     this.#checkForStall();
-    if (this.#enabled)
+    if (this.#timeout < Infinity)
       this.#checkForSilence();
     const idle = this.#silence.probedAt === 0 && !this.#link.expectsResponse();
     if (this.#cancelTimer)
@@ -379,9 +380,13 @@ class Keepalive {
     }
   }
 
+  /** Gives the link up, unless a slow transfer to or from a live node would take longer than the silence has lasted. */
   async #expire() {
     const silence = this.#silence;
-    if (silence.extensions++ < maxTransferExtensions && (await this.#link.mayBeTransferring()))
+    silence.extensions++;
+    const transferTime = this.#link.bytesInTransit() / minTransferRate;
+    const mayBeTransferring = silence.extensions <= maxTransferExtensions && transferTime > silence.extensions * this.#timeout;
+    if (mayBeTransferring && (await this.#link.isReachable()))
       silence.probedAt = silence.ticks;
     else if (this.#link.received() === this.#received)
       this.#link.lost();
@@ -569,6 +574,21 @@ function isStream(value) {
   if (!(Symbol.asyncIterator in value))
     return false;
   return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
+}
+
+const inputEnded = "the input stream cannot be read after its call has ended";
+
+/** Returns a function's input stream. A second loop over it would see an incomplete one, and is therefore an error. */
+function readOnce(read) {
+  let opened = false;
+  return {
+    [Symbol.asyncIterator]() {
+      if (opened)
+        throw new TypeError("an input stream can be read only once");
+      opened = true;
+      return read();
+    },
+  };
 }
 
 /** Reports whether a value is a Blob or a File, including one of another realm or of a polyfill. */
@@ -1031,6 +1051,8 @@ async function load(name) {
   return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name));
 }
 
+const deno = globalThis.Deno;
+
 /** Returns an open socket, or throws an MpregError. A code other than unavailable means that a retry is useless. */
 async function openSocket(url, options) {
   const handshake = {};
@@ -1088,10 +1110,22 @@ async function createWebSocket(url, { protocols, tls, lookup }, handshake) {
       return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
     if (!tls)
       return new Global(url, protocols);
+    if ("Bun" in globalThis)
+      return new Global(url, { protocols, tls });
+    if (deno)
+      return denoWebSocket(Global, deno, url, protocols, tls);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
   const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }); // the node limits the size
   ws.once("upgrade", (response) => { handshake.tcp = response.socket; });
+  return ws;
+}
+
+function denoWebSocket(Global, runtime, url, protocols, tls) {
+  const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => (typeof pem === "object" ? new TextDecoder().decode(pem) : pem));
+  const client = runtime.createHttpClient({ caCerts: ca ? [ca] : [], cert, key });
+  const ws = new Global(url, { protocols, client });
+  ws.addEventListener("close", () => client.close());
   return ws;
 }
 
@@ -1441,8 +1475,9 @@ class Link {
     if (this.state === "closed")
       return;
     const { ws, tcp } = this.#socket;
-    // A silent node never completes the close handshake, and its socket would keep Node.js running.
-    ws.onclose = tcp ? after(closeTimeout, () => tcp.destroy()) : null;
+    // A silent node never completes the close handshake, and its socket would keep the process running.
+    const destroy = tcp ? () => tcp.destroy() : ws.terminate?.bind(ws);
+    ws.onclose = destroy ? after(closeTimeout, destroy) : null;
     ws.close(1000);
     this.#end(reason, "maybe");
   }
@@ -1502,16 +1537,17 @@ class Link {
       expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
       unresponsive: () => this.retire(silent),
-      mayBeTransferring: () => this.#mayBeTransferring(),
+      bytesInTransit: () => this.#bytesInTransit(),
+      isReachable: () => this.#isReachable(),
       lost: () => this.close(silent),
     }, this.#config.keepalive || Infinity);
   }
 
-  // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
-  // more time if its node accepts another connection.
-  async #mayBeTransferring() {
-    if (this.#socket.tcp && !this.uploading)
-      return false;
+  #bytesInTransit() {
+    return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
+  }
+
+  async #isReachable() {
     try {
       const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
       other.close("the node is alive");
@@ -3643,7 +3679,6 @@ class Input {
   #list;
   #window = new StreamWindow({ items: unlimitedItems, bytes: initialWindow.bytes });
   #receiver = new ItemReceiver(this.#window, ({ bytes }) => bytes > 0 && this.#pull(bytes));
-  #opened = false;
   #arrived = 0;
   #complete = false;
   #broken; // follows the items that have arrived
@@ -3661,14 +3696,7 @@ class Input {
 
   /** Returns the function's argument. */
   iterable() {
-    return {
-      [Symbol.asyncIterator]: () => {
-        if (this.#opened)
-          throw new TypeError("an input stream can be read only once");
-        this.#opened = true;
-        return this.#items();
-      },
-    };
+    return readOnce(() => this.#items());
   }
 
   /** Takes a message with the role input or input-end. */
@@ -3920,7 +3948,7 @@ class Invocation {
       catch (error) {
         link.send(this.#encodeFailure(error));
       }
-      this.#input?.close(new MpregError(codes.canceled, "the input stream cannot be read after its call has ended"));
+      this.#input?.close(new MpregError(codes.canceled, inputEnded));
       slots.release();
     }
     else if (signal.aborted) {
@@ -4552,6 +4580,18 @@ function isStream(value) {
     return false;
   return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
 }
+const inputEnded = "the input stream cannot be read after its call has ended";
+function readOnce(read) {
+  let opened = false;
+  return {
+    [Symbol.asyncIterator]() {
+      if (opened)
+        throw new TypeError("an input stream can be read only once");
+      opened = true;
+      return read();
+    },
+  };
+}
 function isBlob(value) {
   const { stream, arrayBuffer } = value;
   return typeof stream === "function" && typeof arrayBuffer === "function" && "size" in value;
@@ -4628,7 +4668,7 @@ class PrintableCall {
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
 // It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
-// A call with an input stream also has a port, on which the thread asks for one item at a time.
+// In between it may send {read}, to get the next item of its input stream as {input}.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
   ${valuesProgram}
   globalThis[Symbol.for("mpreg.thread")] = true;
@@ -4640,34 +4680,28 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     return { unencodable: String(e?.message ?? e) };
   }
   }
-  function inputFrom(port) {
-  let opened = false;
-  let settle;
-  let ended = false;
-  const tooLate = { failure: { message: "the input stream cannot be read after its call has ended" } };
-  port.onmessage = ({ data }) => settle(data);
-  port.addEventListener("close", () => {
-    ended = true;
-    settle?.(tooLate);
-  });
+  let input; // of the running call
+  function openInput() {
+  const own = (input = {});
   async function* read() {
     for (;;) {
-    port.postMessage(null);
-    const { done, value, failure } = ended ? tooLate : await new Promise((resolve) => { settle = resolve; });
+    if (input !== own) throw new Error(inputEnded);
+    parentPort.postMessage({ read: true });
+    const { done, value, failure } = await new Promise((resolve) => { own.deliver = resolve; });
     if (failure) throw Object.assign(new Error(failure.message), failure);
     if (done) return;
     yield value;
     }
   }
-  return {
-    [Symbol.asyncIterator]() {
-    if (opened) throw new TypeError("an input stream can be read only once");
-    opened = true;
-    return read();
-    },
-  };
+  return readOnce(read);
   }
-  async function handle({ call, args, next, port }) {
+  function reply(message) {
+  parentPort.postMessage(message);
+  if (message.stream || "item" in message) return;
+  input?.deliver?.({ failure: { message: inputEnded } });
+  input = undefined;
+  }
+  async function handle({ call, args, next }) {
   if (next) {
     const { done, value } = await items.next();
     return done ? {} : encode("item", value);
@@ -4675,22 +4709,23 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
   const run = (await import(workerData.module))[workerData.name];
   if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
   if (!call) return {};
-  if (port) args[workerData.input] = inputFrom(port);
+  if (workerData.input !== undefined) args[workerData.input] = openInput();
   const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
   if (!isStream(result)) return encode("answer", result);
   items = (async function* () { yield* result; })();
   return { stream: true };
   }
   parentPort.on("message", async (message) => {
+  if (message.input) return input?.deliver(message.input);
   try {
-    parentPort.postMessage(await handle(message));
+    reply(await handle(message));
   } catch (e) {
     const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
     const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
     try {
-    parentPort.postMessage({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
+    reply({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
     } catch {
-    parentPort.postMessage({ failure });
+    reply({ failure });
     }
   }
   });
@@ -4706,7 +4741,7 @@ class ThreadPool {
   #workerData;
   #idle = new Set();
   #ended = new WeakSet();
-  #inputs = new WeakMap();
+  #inputs = new WeakMap(); // of the running calls
   #closed = new AbortController();
 
   /** input is the position of the parameter that takes a stream. */
@@ -4738,9 +4773,11 @@ class ThreadPool {
   async #call({ signal, ...context }, args) {
     const thread = await this.#acquire();
     const position = this.#workerData.input;
-    const [input] = position === undefined ? [] : args.splice(position, 1, null);
-    const port = input ? this.#serveInput(thread, input) : undefined;
-    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args, port }, signal);
+    if (position !== undefined) {
+      this.#inputs.set(thread, args[position][Symbol.asyncIterator]());
+      args[position] = null;
+    }
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
     if (stream)
       return this.#items(thread, signal);
     this.#release(thread);
@@ -4769,14 +4806,13 @@ class ThreadPool {
     return items;
   }
 
-  /** Returns the port on which a thread reads a call's input, until the thread is released or ends. */
-  #serveInput(thread, input) {
-    const { port1, port2 } = new MessageChannel();
-    const items = input[Symbol.asyncIterator]();
+  /** Sends a thread the next item of its input, unless its call has ended meanwhile. */
+  async #feed(thread) {
+    const items = this.#inputs.get(thread);
     const failed = (error) => ({ failure: { message: messageOf(error), code: error.code, details: error.details } });
-    port1.onmessage = () => void items.next().catch(failed).then((reply) => port1.postMessage(reply));
-    this.#inputs.set(thread, port1);
-    return port2;
+    const input = await items?.next().catch(failed);
+    if (input && this.#inputs.get(thread) === items)
+      thread.postMessage({ input });
   }
 
   /**
@@ -4787,13 +4823,14 @@ class ThreadPool {
     const outcome = new Deferred();
     const exited = (status) => outcome.reject(new Error(`the thread has ended with status ${status}`));
     const unsubscribe = onAbort(signal, () => outcome.reject(signal.reason));
-    thread.on("message", outcome.resolve).on("error", outcome.reject).on("exit", exited).ref();
+    const received = (reply) => reply.read || outcome.resolve(reply);
+    thread.on("message", received).on("error", outcome.reject).on("exit", exited).ref();
     let reply;
     try {
       signal.throwIfAborted();
       if (this.#ended.has(thread))
         throw new Error("the thread has ended");
-      thread.postMessage(message, message.port ? [message.port] : []);
+      thread.postMessage(message);
       reply = await outcome.promise;
     }
     catch (error) {
@@ -4803,7 +4840,7 @@ class ThreadPool {
     }
     finally {
       unsubscribe();
-      thread.off("message", outcome.resolve).off("error", outcome.reject).off("exit", exited).unref();
+      thread.off("message", received).off("error", outcome.reject).off("exit", exited).unref();
     }
     if (reply.unencodable === undefined && !reply.failure)
       return reply;
@@ -4825,13 +4862,14 @@ class ThreadPool {
     const discard = () => {
       this.#ended.add(thread);
       this.#idle.delete(thread);
-      this.#inputs.get(thread)?.close();
+      this.#inputs.delete(thread);
     };
+    thread.on("message", ({ read }) => void (read && this.#feed(thread)));
     return thread.on("error", discard).on("exit", discard);
   }
 
   #release(thread) {
-    this.#inputs.get(thread)?.close();
+    this.#inputs.delete(thread);
     if (this.#closed.signal.aborted)
       void thread.terminate();
     else if (!this.#ended.has(thread))

@@ -5,7 +5,7 @@ import { after } from "./events.js";
 import { fromBase64 } from "./json.js";
 import { inputOverhead } from "./protocol.js";
 import { ItemReceiver } from "./receiver.js";
-import { typeName } from "./values.js";
+import { readOnce, typeName } from "./values.js";
 import { initialWindow, StreamWindow } from "./window.js";
 import type { Link } from "./link.js";
 import type { Fields, Incoming, WireCall } from "./protocol.js";
@@ -33,7 +33,6 @@ export class Input {
   readonly #list?: unknown[];
   readonly #window = new StreamWindow({ items: unlimitedItems, bytes: initialWindow.bytes });
   readonly #receiver = new ItemReceiver(this.#window, ({ bytes }) => bytes > 0 && this.#pull(bytes));
-  #opened = false;
   #arrived = 0;
   #complete = false;
   #broken?: MpregError; // follows the items that have arrived
@@ -50,13 +49,7 @@ export class Input {
 
   /** Returns the function's argument. */
   iterable(): AsyncIterable<unknown> {
-    return {
-      [Symbol.asyncIterator]: () => {
-        if (this.#opened) throw new TypeError("an input stream can be read only once");
-        this.#opened = true;
-        return this.#items();
-      },
-    };
+    return readOnce(() => this.#items());
   }
 
   /** Takes a message with the role input or input-end. */

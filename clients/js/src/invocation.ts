@@ -6,7 +6,7 @@ import { encodeMessage } from "./messages.js";
 import { PrintableCall } from "./printing.js";
 import { ItemSender } from "./sender.js";
 import { Source } from "./source.js";
-import { isStream, normalize } from "./values.js";
+import { inputEnded, isStream, normalize } from "./values.js";
 import type { Settings } from "./exchange.js";
 import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
@@ -142,7 +142,7 @@ export class Invocation {
       } catch (error) {
         link.send(this.#encodeFailure(error));
       }
-      this.#input?.close(new MpregError(codes.canceled, "the input stream cannot be read after its call has ended"));
+      this.#input?.close(new MpregError(codes.canceled, inputEnded));
       slots.release();
     } else if (signal.aborted) {
       decline(link, this.#call.u, codes.canceled, "the call was canceled");

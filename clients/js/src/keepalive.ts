@@ -11,8 +11,10 @@ export interface Monitored {
   probe(): void;
   /** New calls should use another link. */
   unresponsive(): void;
-  /** Whether the silence may be caused by a large message in transit to or from a live node. */
-  mayBeTransferring(): Promise<boolean>;
+  /** The size of what may be in transit without any visible progress, and delay the response to a probe. */
+  bytesInTransit(): number;
+  /** Whether the node accepts another connection. */
+  isReachable(): Promise<boolean>;
   lost(): void;
 }
 
@@ -23,6 +25,7 @@ const idleTicks = 7; // at a time; about 5 s, which still reveals any stall that
 const maxLateness = 500; // of the timer
 const stallThreshold = maxTickInterval + maxLateness;
 const maxTransferExtensions = 24; // ten minutes with the default timeout
+const minTransferRate = 8; // bytes per millisecond
 
 /**
  * Detects a node that has stopped responding. It counts timer ticks instead of time, because a blocked event loop,
@@ -31,9 +34,9 @@ const maxTransferExtensions = 24; // ten minutes with the default timeout
  */
 export class Keepalive {
   readonly #link: Monitored;
+  readonly #timeout: number;
   readonly #ticksUntilLost: number;
   readonly #interval: number;
-  readonly #enabled: boolean;
   #cancelTimer?: Cancel; // undefined once stopped
   #ticks = 1; // that the running timer stands for
   #busyBeforeIdle = 0;
@@ -46,7 +49,7 @@ export class Keepalive {
   constructor(link: Monitored, timeout: number) {
     this.#link = link;
     this.#interval = Math.min(timeout / 32, maxTickInterval);
-    this.#enabled = timeout < Infinity;
+    this.#timeout = timeout;
     this.#ticksUntilLost = Math.ceil(timeout / this.#interval);
     this.#schedule(1);
   }
@@ -93,7 +96,7 @@ export class Keepalive {
 
   #fire(): void {
     this.#checkForStall();
-    if (this.#enabled) this.#checkForSilence();
+    if (this.#timeout < Infinity) this.#checkForSilence();
     const idle = this.#silence.probedAt === 0 && !this.#link.expectsResponse();
     if (this.#cancelTimer) this.#schedule(idle ? idleTicks : 1);
   }
@@ -123,9 +126,13 @@ export class Keepalive {
     }
   }
 
+  /** Gives the link up, unless a slow transfer to or from a live node would take longer than the silence has lasted. */
   async #expire(): Promise<void> {
     const silence = this.#silence;
-    if (silence.extensions++ < maxTransferExtensions && (await this.#link.mayBeTransferring())) silence.probedAt = silence.ticks;
+    silence.extensions++;
+    const transferTime = this.#link.bytesInTransit() / minTransferRate;
+    const mayBeTransferring = silence.extensions <= maxTransferExtensions && transferTime > silence.extensions * this.#timeout;
+    if (mayBeTransferring && (await this.#link.isReachable())) silence.probedAt = silence.ticks;
     else if (this.#link.received() === this.#received) this.#link.lost();
   }
 }

@@ -207,8 +207,9 @@ export class Link {
   close(reason: string): void {
     if (this.state === "closed") return;
     const { ws, tcp } = this.#socket;
-    // A silent node never completes the close handshake, and its socket would keep Node.js running.
-    ws.onclose = tcp ? after(closeTimeout, () => tcp.destroy()) : null;
+    // A silent node never completes the close handshake, and its socket would keep the process running.
+    const destroy = tcp ? () => tcp.destroy() : ws.terminate?.bind(ws);
+    ws.onclose = destroy ? after(closeTimeout, destroy) : null;
     ws.close(1000);
     this.#end(reason, "maybe");
   }
@@ -262,15 +263,17 @@ export class Link {
       expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
       unresponsive: () => this.retire(silent),
-      mayBeTransferring: () => this.#mayBeTransferring(),
+      bytesInTransit: () => this.#bytesInTransit(),
+      isReachable: () => this.#isReachable(),
       lost: () => this.close(silent),
     }, this.#config.keepalive || Infinity);
   }
 
-  // The progress of an upload is not visible, nor in a browser that of a download. In those cases the link gets
-  // more time if its node accepts another connection.
-  async #mayBeTransferring(): Promise<boolean> {
-    if (this.#socket.tcp && !this.uploading) return false;
+  #bytesInTransit(): number {
+    return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
+  }
+
+  async #isReachable(): Promise<boolean> {
     try {
       const other = await Link.open(this.url, { ...this.target, token: undefined }, this.#config, this.#closed.signal);
       other.close("the node is alive");

@@ -19,8 +19,8 @@ export interface TCPSocket {
 }
 
 export interface Socket {
-  readonly ws: WebSocket;
-  /** Undefined in browsers. */
+  readonly ws: WebSocket & { terminate?(): void };
+  /** Undefined in browsers, Bun and Deno. */
   readonly tcp?: TCPSocket;
 }
 
@@ -40,6 +40,12 @@ interface Handshake {
 }
 
 type Constructor<T> = new (...args: unknown[]) => T;
+
+interface Deno {
+  createHttpClient(options: { caCerts: string[]; cert?: string; key?: string }): { close(): void };
+}
+
+const deno = (globalThis as { Deno?: Deno }).Deno;
 
 /** Returns an open socket, or throws an MpregError. A code other than unavailable means that a retry is useless. */
 export async function openSocket(url: string, options: SocketOptions): Promise<Socket> {
@@ -90,10 +96,20 @@ async function createWebSocket(url: string, { protocols, tls, lookup }: SocketOp
     const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher) return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
     if (!tls) return new Global(url, protocols);
+    if ("Bun" in globalThis) return new Global(url, { protocols, tls });
+    if (deno) return denoWebSocket(Global, deno, url, protocols, tls);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
   const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }) as WebSocket & NodeJS.EventEmitter; // the node limits the size
   ws.once("upgrade", (response: { socket: TCPSocket }) => { handshake.tcp = response.socket; });
+  return ws;
+}
+
+function denoWebSocket(Global: Constructor<WebSocket>, runtime: Deno, url: string, protocols: string[], tls: TLSOptions): WebSocket {
+  const [ca, cert, key] = [tls.ca, tls.cert, tls.key].map((pem) => (typeof pem === "object" ? new TextDecoder().decode(pem) : pem));
+  const client = runtime.createHttpClient({ caCerts: ca ? [ca] : [], cert, key });
+  const ws = new Global(url, { protocols, client });
+  ws.addEventListener("close", () => client.close());
   return ws;
 }
 

@@ -12,6 +12,8 @@ interface Reply {
   stream?: true;
   item?: unknown;
   unencodable?: string;
+  /** Not a reply, but a request for input. */
+  read?: true;
   failure?: { code?: number; message: string; stack?: string; details?: Fields; busy: boolean };
 }
 
@@ -20,7 +22,7 @@ const valuesProgram = "<values.ts>";
 
 // The thread's program is text, so that a bundler cannot rewrite it. It is valid as a script and as a module.
 // It replies once to each message: {} loads the module, {call, args} calls the function, and {next} gets an item.
-// A call with an input stream also has a port, on which the thread asks for one item at a time.
+// In between it may send {read}, to get the next item of its input stream as {input}.
 const threadProgram = `import("node:worker_threads").then(({ parentPort, workerData }) => {
   ${valuesProgram}
   globalThis[Symbol.for("mpreg.thread")] = true;
@@ -32,34 +34,28 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
       return { unencodable: String(e?.message ?? e) };
     }
   }
-  function inputFrom(port) {
-    let opened = false;
-    let settle;
-    let ended = false;
-    const tooLate = { failure: { message: "the input stream cannot be read after its call has ended" } };
-    port.onmessage = ({ data }) => settle(data);
-    port.addEventListener("close", () => {
-      ended = true;
-      settle?.(tooLate);
-    });
+  let input; // of the running call
+  function openInput() {
+    const own = (input = {});
     async function* read() {
       for (;;) {
-        port.postMessage(null);
-        const { done, value, failure } = ended ? tooLate : await new Promise((resolve) => { settle = resolve; });
+        if (input !== own) throw new Error(inputEnded);
+        parentPort.postMessage({ read: true });
+        const { done, value, failure } = await new Promise((resolve) => { own.deliver = resolve; });
         if (failure) throw Object.assign(new Error(failure.message), failure);
         if (done) return;
         yield value;
       }
     }
-    return {
-      [Symbol.asyncIterator]() {
-        if (opened) throw new TypeError("an input stream can be read only once");
-        opened = true;
-        return read();
-      },
-    };
+    return readOnce(read);
   }
-  async function handle({ call, args, next, port }) {
+  function reply(message) {
+    parentPort.postMessage(message);
+    if (message.stream || "item" in message) return;
+    input?.deliver?.({ failure: { message: inputEnded } });
+    input = undefined;
+  }
+  async function handle({ call, args, next }) {
     if (next) {
       const { done, value } = await items.next();
       return done ? {} : encode("item", value);
@@ -67,22 +63,23 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     const run = (await import(workerData.module))[workerData.name];
     if (typeof run !== "function") throw new Error("the module exports no function " + workerData.name);
     if (!call) return {};
-    if (port) args[workerData.input] = inputFrom(port);
+    if (workerData.input !== undefined) args[workerData.input] = openInput();
     const result = await run.apply(Object.assign(new PrintableCall(), call, { signal: new AbortController().signal }), args);
     if (!isStream(result)) return encode("answer", result);
     items = (async function* () { yield* result; })();
     return { stream: true };
   }
   parentPort.on("message", async (message) => {
+    if (message.input) return input?.deliver(message.input);
     try {
-      parentPort.postMessage(await handle(message));
+      reply(await handle(message));
     } catch (e) {
       const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
       const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
       try {
-        parentPort.postMessage({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
+        reply({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
       } catch {
-        parentPort.postMessage({ failure });
+        reply({ failure });
       }
     }
   });
@@ -98,7 +95,7 @@ export class ThreadPool {
   readonly #workerData: { module: string; name: string; input?: number };
   readonly #idle = new Set<Thread>();
   readonly #ended = new WeakSet<Thread>();
-  readonly #inputs = new WeakMap<Thread, MessagePort>();
+  readonly #inputs = new WeakMap<Thread, AsyncIterator<unknown>>(); // of the running calls
   readonly #closed = new AbortController();
 
   /** input is the position of the parameter that takes a stream. */
@@ -128,9 +125,11 @@ export class ThreadPool {
   async #call({ signal, ...context }: CallContext, args: unknown[]): Promise<unknown> {
     const thread = await this.#acquire();
     const position = this.#workerData.input;
-    const [input] = position === undefined ? [] : args.splice(position, 1, null);
-    const port = input ? this.#serveInput(thread, input as AsyncIterable<unknown>) : undefined;
-    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args, port }, signal);
+    if (position !== undefined) {
+      this.#inputs.set(thread, (args[position] as AsyncIterable<unknown>)[Symbol.asyncIterator]());
+      args[position] = null;
+    }
+    const { stream, answer } = await this.#ask(thread, { call: { ...context, cluster: undefined }, args }, signal);
     if (stream) return this.#items(thread, signal);
     this.#release(thread);
     return answer;
@@ -156,14 +155,12 @@ export class ThreadPool {
     return items;
   }
 
-  /** Returns the port on which a thread reads a call's input, until the thread is released or ends. */
-  #serveInput(thread: Thread, input: AsyncIterable<unknown>): MessagePort {
-    const { port1, port2 } = new MessageChannel();
-    const items = input[Symbol.asyncIterator]();
+  /** Sends a thread the next item of its input, unless its call has ended meanwhile. */
+  async #feed(thread: Thread): Promise<void> {
+    const items = this.#inputs.get(thread);
     const failed = (error: Partial<MpregError>) => ({ failure: { message: messageOf(error), code: error.code, details: error.details } });
-    port1.onmessage = () => void items.next().catch(failed).then((reply) => port1.postMessage(reply));
-    this.#inputs.set(thread, port1);
-    return port2;
+    const input = await items?.next().catch(failed);
+    if (input && this.#inputs.get(thread) === items) thread.postMessage({ input });
   }
 
   /**
@@ -174,12 +171,13 @@ export class ThreadPool {
     const outcome = new Deferred<Reply>();
     const exited = (status: number) => outcome.reject(new Error(`the thread has ended with status ${status}`));
     const unsubscribe = onAbort(signal, () => outcome.reject(signal.reason));
-    thread.on("message", outcome.resolve).on("error", outcome.reject).on("exit", exited).ref();
+    const received = (reply: Reply) => reply.read || outcome.resolve(reply);
+    thread.on("message", received).on("error", outcome.reject).on("exit", exited).ref();
     let reply: Reply;
     try {
       signal.throwIfAborted();
       if (this.#ended.has(thread)) throw new Error("the thread has ended");
-      thread.postMessage(message, message.port ? [message.port as never] : []);
+      thread.postMessage(message);
       reply = await outcome.promise;
     } catch (error) {
       outcome.promise.catch(() => {}); // the exit rejects it if the message was never posted
@@ -187,7 +185,7 @@ export class ThreadPool {
       throw error;
     } finally {
       unsubscribe();
-      thread.off("message", outcome.resolve).off("error", outcome.reject).off("exit", exited).unref();
+      thread.off("message", received).off("error", outcome.reject).off("exit", exited).unref();
     }
     if (reply.unencodable === undefined && !reply.failure) return reply;
     this.#release(thread);
@@ -206,13 +204,14 @@ export class ThreadPool {
     const discard = () => {
       this.#ended.add(thread);
       this.#idle.delete(thread);
-      this.#inputs.get(thread)?.close();
+      this.#inputs.delete(thread);
     };
+    thread.on("message", ({ read }: Reply) => void (read && this.#feed(thread)));
     return thread.on("error", discard).on("exit", discard);
   }
 
   #release(thread: Thread): void {
-    this.#inputs.get(thread)?.close();
+    this.#inputs.delete(thread);
     if (this.#closed.signal.aborted) void thread.terminate();
     else if (!this.#ended.has(thread)) this.#idle.add(thread);
   }

@@ -159,6 +159,20 @@ export function isStream(value: unknown): value is Stream {
   return typeof pipe === "function" || (!toJSON && (typeof on === "function" || Object.keys(value).length === 0));
 }
 
+export const inputEnded = "the input stream cannot be read after its call has ended";
+
+/** Returns a function's input stream. A second loop over it would see an incomplete one, and is therefore an error. */
+export function readOnce(read: () => AsyncIterator<unknown>): AsyncIterable<unknown> {
+  let opened = false;
+  return {
+    [Symbol.asyncIterator]() {
+      if (opened) throw new TypeError("an input stream can be read only once");
+      opened = true;
+      return read();
+    },
+  };
+}
+
 /** Reports whether a value is a Blob or a File, including one of another realm or of a polyfill. */
 export function isBlob(value: object): value is Blob {
   const { stream, arrayBuffer } = value as Fields;

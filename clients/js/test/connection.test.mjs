@@ -247,6 +247,17 @@ test("a long upload gets more time while its node accepts connections", async (t
   assert.equal(await call, "received");
 });
 
+test("in a browser, a small call on a dead connection gets no more time", async (t) => {
+  stopClock(t);
+  globalThis.document = {}; // hides the TCP socket of the built-in WebSocket
+  t.after(() => delete globalThis.document);
+  const node = await fakeNode(t);
+  const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
+  peer.tcp.pause();
+  assert.deepEqual(await outcome(cluster.call("f")), [1012, "maybe"]);
+  assert.deepEqual(node.values, []); // each extension begins with another connection
+});
+
 test("failing callbacks and unknown messages do not affect the call", async (t) => {
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);
   const call = cluster.with({ onEvent() { throw new Error("sync"); }, async onLeftOut() { throw new Error("async"); } }).call("f");
