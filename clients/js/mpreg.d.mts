@@ -115,9 +115,9 @@ interface TLSOptions {
 interface ClusterOptions {
   /** A token, or a function that returns one for each connection, before it expires and after it was rejected. */
   token?: string | (() => Token | Promise<Token>);
-  /** A file whose first line is the token. It is read again when the token changes. Node.js only. */
+  /** A file whose first line is the token. It is read again when the token changes. Not in browsers. */
   tokenFile?: string;
-  /** Node.js only. */
+  /** Not in browsers. */
   tls?: TLSOptions;
   /** The cborg module. With it, bytes, typed arrays, Dates and Sets travel in binary and keep their types. */
   cbor?: CborLibrary;
@@ -256,7 +256,7 @@ interface CallContext extends WireCall {
 type WorkerFunction = (this: CallContext, ...args: Untyped[]) => unknown;
 interface Offer {
   run?: WorkerFunction;
-  /** In place of run, the URL of a module that exports the function. It runs in worker threads. Node.js only. */
+  /** In place of run, the URL of a module that exports the function. It runs in worker threads. Not in browsers. */
   module?: string | URL;
   /** The parameter that takes a stream. The function gets an async iterable there, even if the caller passes a list. */
   input?: InputParameter;

@@ -35,7 +35,7 @@ func TestJavaScriptManifests(t *testing.T) {
 	}
 }
 
-// TestJavaScriptInstall installs the client in each way that the manual gives, and makes a call with it.
+// TestJavaScriptInstall installs the client from a git URL and from its directory, and makes a call with it.
 func TestJavaScriptInstall(t *testing.T) {
 	t.Parallel()
 	node := testkit.NodeJS(t)

@@ -282,7 +282,7 @@ export class Exchange {
 
 /** Reports whether a node has rejected a request because it knows neither input streams nor, perhaps, strict mode. */
 function rejectsInputField({ code, executed, message }: MpregError): boolean {
-  return code === codes.invalidRequest && executed === "no" && /unknown command field "input"|field "refs" must be/.test(message);
+  return code === codes.invalidRequest && executed === "no" && /"input".*"refs":"strict"|field "refs" must be/.test(message);
 }
 
 function undecodableResult({ undecodable }: Incoming): MpregError {

@@ -17,9 +17,9 @@ export interface TLSOptions {
 export interface ClusterOptions {
   /** A token, or a function that returns one for each connection, before it expires and after it was rejected. */
   token?: string | (() => Token | Promise<Token>);
-  /** A file whose first line is the token. It is read again when the token changes. Node.js only. */
+  /** A file whose first line is the token. It is read again when the token changes. Not in browsers. */
   tokenFile?: string;
-  /** Node.js only. */
+  /** Not in browsers. */
   tls?: TLSOptions;
   /** The cborg module. With it, bytes, typed arrays, Dates and Sets travel in binary and keep their types. */
   cbor?: CborLibrary;

@@ -27,7 +27,7 @@ export type WorkerFunction = (this: CallContext, ...args: Untyped[]) => unknown;
 
 export interface Offer {
   run?: WorkerFunction;
-  /** In place of run, the URL of a module that exports the function. It runs in worker threads. Node.js only. */
+  /** In place of run, the URL of a module that exports the function. It runs in worker threads. Not in browsers. */
   module?: string | URL;
   /** The parameter that takes a stream. The function gets an async iterable there, even if the caller passes a list. */
   input?: InputParameter;
