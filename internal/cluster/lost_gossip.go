@@ -47,14 +47,14 @@ func (c *Cluster) recordDeparture(m *Member, key lossKey) {
 		// A replica makes the loss moot: if that goes away too, it has its own.
 		c.removeRoutes(m)
 		offers = slices.DeleteFunc(offers, func(o wire.OfferKey) bool {
-			return c.isProvided(o.Name, slices.Concat(o.Locs, catalog.Resources))
+			return c.IsProvided(o.Name, slices.Concat(o.Locs, catalog.Resources))
 		})
 	}
 	c.lost.add(key, newLostCatalog(loss, offers, catalog.Resources))
 }
 
-// isProvided reports whether a live node offers a function with all of locs.
-func (c *Cluster) isProvided(function string, locs []string) bool {
+// IsProvided reports whether a live node offers a function with all of locs.
+func (c *Cluster) IsProvided(function string, locs []string) bool {
 	local, _ := c.offers.Match(function, locs)
 	provided := local != nil
 	c.Routes.EachMatch(function, locs, "", func(_, _ []string) bool {

@@ -19,6 +19,7 @@ const (
 	DetailLost           = "lost"            // true if a function that was not found used to have a provider
 	DetailJoining        = "joining"         // true if a function was not found by a node that has not reached its peers yet
 	DetailRestarting     = "restarting"      // true if a supervised worker that provided the function is being started again
+	DetailCrashes        = "crashed_workers" // number of workers that crashed while they ran the call
 	DetailLostResult     = "lost_result"     // name of a command whose result no node holds any more
 	DetailRequiredShards = "required_shards" // how many shards the caller of a fan-out required
 	DetailMissingShards  = "missing_shards"  // the shards whose last provider has died

@@ -35,6 +35,8 @@ type Pool struct {
 	// the registry's lock.
 	removing sync.RWMutex
 
+	isolation isolation
+
 	mu         sync.Mutex        // acquired after the registry's lock
 	groups     map[string]*group // by offerID; those with members
 	offerBytes int64             // the sum of their sizes
@@ -42,6 +44,7 @@ type Pool struct {
 	workers    map[int]*Worker // by number
 	vacancies  []int           // the numbers of disconnected workers, highest first
 
+	leaving     map[*Worker]bool        // the workers that finish their last calls, having no offers left
 	successions map[*Worker]*Succession // of the supervised workers
 	restarting  map[*Succession]bool    // those that expect offers back
 }
@@ -51,7 +54,7 @@ func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBu
 	return &Pool{
 		node: node, registry: r, retries: retries,
 		groups: make(map[string]*group), workers: make(map[int]*Worker),
-		successions: make(map[*Worker]*Succession), restarting: make(map[*Succession]bool),
+		leaving: make(map[*Worker]bool), successions: make(map[*Worker]*Succession), restarting: make(map[*Succession]bool),
 	}
 }
 
@@ -76,11 +79,15 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 			w.adaptiveWindow.Store(true)
 		}
 		p.assignNumber(w)
+		delete(p.leaving, w)
 		for _, o := range list {
 			id := offerID(o.Function, o.Locs)
 			g := p.groups[id]
 			if g == nil {
-				g = &group{name: o.Function, locs: o.Locs, removing: &p.removing, retries: p.retries, counters: &p.node.Counters}
+				g = &group{
+					name: o.Function, locs: o.Locs,
+					removing: &p.removing, isolation: &p.isolation, retries: p.retries, counters: &p.node.Counters,
+				}
 				p.groups[id] = g
 			}
 			g.add(w, o)
@@ -154,6 +161,9 @@ func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone 
 		if exits {
 			tx.MarkVacated(gone)
 		}
+		if len(w.groups) == 0 && w.Busy() && !linkClosed(w) {
+			p.leaving[w] = true
+		}
 	})
 	return gone
 }
@@ -200,6 +210,9 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
 		tooLarge = largestCall(calls)
 	}
+	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
+		lost = lost.WithCrashes(1)
+	}
 	for u, c := range calls {
 		if u == tooLarge {
 			c.finish(callReply{err: callTooLarge(c.size)})
@@ -208,6 +221,31 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 		c.finish(callReply{err: lost})
 	}
 	return len(calls)
+}
+
+// takeLeaving reports whether a disconnected worker had given up its offers in good order, and forgets that.
+func (p *Pool) takeLeaving(w *Worker) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	leaving := p.leaving[w]
+	delete(p.leaving, w)
+	return leaving
+}
+
+// linkClosed reports whether w has disconnected. Its offers may not be withdrawn yet.
+func linkClosed(w *Worker) bool {
+	select {
+	case <-w.link.Done():
+		return true
+	default:
+		return false
+	}
+}
+
+// closedNormally reports whether either end has closed a link on purpose.
+func closedNormally(cause error) bool {
+	closed, ok := errors.AsType[*link.CloseError](cause)
+	return ok && (closed.Code == link.StatusNormal || closed.Code == link.StatusGoingAway)
 }
 
 // Count returns the number of workers with at least one offer.
@@ -232,6 +270,7 @@ func (p *Pool) update(f func(*registry.Tx)) {
 		f(tx)
 		hidden = p.fitSignatures(tx)
 	})
+	p.isolation.dispatch()
 	if len(hidden) > 0 {
 		p.node.Log.Warn("omitting signatures of workers' functions to stay within the offer_bytes limit", "functions", hidden[:min(len(hidden), 10)])
 	}

@@ -23,19 +23,29 @@ type slot struct {
 	kept   bool        // the worker releases it; see Worker.cancel
 	err    *rpcerr.Error
 
-	awaited *member // the busy worker of the call's key, if the call has to wait for that
+	awaited *member  // the busy worker of the call's key, if the call has to wait for that
+	suspect *suspect // if the call is one
 }
 
 // discard releases a slot whose call is not sent.
 func (s *slot) discard() {
 	s.member.worker.callSent(s.ticket)
 	s.member.release()
+	s.endIsolation()
+}
+
+// endIsolation lets another suspect use the slot's worker.
+func (s *slot) endIsolation() {
+	if s.suspect != nil {
+		s.member.group.isolation.release(s.suspect)
+	}
 }
 
 // slotRequest restricts the workers that may run a call.
 type slotRequest struct {
 	caller     admission.CallerKey
 	tried      []*Worker // excluded
+	only       *Worker   // if not nil, the one that isolation has assigned
 	mayHaveRun bool      // requires an idempotent offer
 	key        uint64    // affinity key; 0 if none
 	overflow   bool      // the worker of its key has too long a queue, so the call may pass over busy workers
@@ -115,13 +125,17 @@ func (m *member) release() {
 func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) {
 	var best, awaited *member // the first choices with and without a free slot
 	var full *rpcerr.Error
-	slots := 0
+	slots, others := 0, 0
 	for i := range g.members {
 		m := g.members[(g.next+i)%len(g.members)]
 		if !m.eligible(req) {
 			continue
 		}
 		limit := m.offer.MaxConcurrent
+		if req.only != nil && m.worker != req.only {
+			others += min(limit, maxQueuedSlots) // their calls share the queue
+			continue
+		}
 		slots += min(limit, maxQueuedSlots)
 		if limit > 0 && m.running >= limit {
 			busy += min(limit, maxQueuedSlots)
@@ -142,7 +156,7 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 	}
 	switch {
 	case awaited != nil && req.prefers(awaited, best):
-		return slot{awaited: awaited}, slots // calls with other keys share the queue
+		return slot{awaited: awaited}, slots + others // calls with other keys share the queue
 	case best != nil:
 		if req.key == 0 {
 			g.next++
@@ -151,13 +165,18 @@ func (g *group) tryAcquire(req slotRequest, waited bool) (found slot, busy int) 
 		best.worker.inFlight.Add(1)
 		return slot{member: best, offer: best.offer, ticket: best.worker.expectCall()}, 0
 	case busy > 0:
-		return slot{}, busy
+		return slot{}, busy + others
 	case full != nil:
 		return slot{err: full}, 0
 	default:
-		return slot{err: rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-			"function %q %s was just unregistered by its last worker; retry the call", g.name, registry.DescribeLocs(g.locs))}, 0
+		return slot{err: g.noWorkerError()}, 0
 	}
+}
+
+// noWorkerError returns the error of a call for which no worker is eligible.
+func (g *group) noWorkerError() *rpcerr.Error {
+	return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+		"function %q %s was just unregistered by its last worker; retry the call", g.name, registry.DescribeLocs(g.locs))
 }
 
 // prefers reports whether m is a better choice than other, which may be nil. A key orders workers by

@@ -9,9 +9,14 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// maxRestartWait is how long after the exit of a supervised worker calls wait for its successor, and also the longest
-// wait of one call. Later calls fail at once, so that a crash loop does not fill the nodes with waiting calls.
-const maxRestartWait = 10 * time.Second
+const (
+	// maxRestartWait is how long after the exit of a supervised worker calls wait for its successor. Later calls fail at
+	// once, so that a crash loop does not fill the nodes with waiting calls.
+	maxRestartWait = 10 * time.Second
+
+	// maxTotalRestartWait limits the wait of one call if further workers exit meanwhile.
+	maxTotalRestartWait = 2 * maxRestartWait
+)
 
 // RestartingSince returns the latest exit of a restarting worker that could run the call, or the zero time.
 func (q *Query) RestartingSince(j *job.Job) time.Time {
@@ -49,7 +54,7 @@ func (w *Waiter) RestartTimeLeft(exited time.Time) time.Duration {
 }
 
 func restartTimeLeft(waitingSince, exited time.Time) time.Duration {
-	return maxRestartWait - max(time.Since(waitingSince), time.Since(exited))
+	return min(maxRestartWait-time.Since(exited), maxTotalRestartWait-time.Since(waitingSince))
 }
 
 // WaitForRestart blocks until it is worth routing the command again. An error ends the call. Its deadline causes none,

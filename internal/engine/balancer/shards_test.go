@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -103,6 +104,34 @@ func TestFanOutWaitsForRequiredShards(t *testing.T) {
 		time.AfterFunc(time.Minute, func() { enginetest.Register(t, env, "f", func() {}, "shard=4") })
 		if shards, _, err := findShards(t.Context(), t, env, r); err != nil || len(shards) != 4 {
 			t.Errorf("got %q, %v; want 4 shards", shards, err)
+		}
+	})
+}
+
+func TestShardOfRestartingWorker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		env := threeShards(t)
+		restart := func() {
+			env.Offers.Registry.Update(func(tx *registry.Tx) {
+				tx.SetRestart(&registry.Restart{Since: time.Now(), Offers: map[string][][]string{"f": {{"shard=4", "zone=a"}}}})
+			})
+		}
+		find := func(pattern string) ([]string, []wire.LeftOut, *rpcerr.Error) {
+			return findShards(t.Context(), t, env, enginetest.Request(enginetest.AtEach("a", "f", pattern)))
+		}
+		restart()
+		if got, leftOut, err := find("shard=*"); len(got) != 3 || len(leftOut) != 1 || leftOut[0].Loc != "shard=4" {
+			t.Errorf("with other shards: got %q, left out %v, %v", got, leftOut, err)
+		}
+		_, _, err := find("rack=*")
+		enginetest.WantError(t, err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		_, _, err = find("zone=*")
+		enginetest.WantError(t, err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+
+		restart()
+		time.AfterFunc(maxRestartWait/2, func() { enginetest.Register(t, env, "f", func() {}, "shard=4", "zone=a") })
+		if got, leftOut, err := find("zone=*"); !slices.Equal(got, []string{"zone=a"}) || leftOut != nil {
+			t.Errorf("after waiting: got %q, left out %v, %v", got, leftOut, err)
 		}
 	})
 }

@@ -21,6 +21,7 @@ type call struct {
 	query   balancer.Query
 
 	intermediate bool
+	hedged       bool          // it is a copy for an attempt that may be hedged, or is a hedge
 	abandonable  bool          // stop waiting when the context is done, even if the function runs on
 	filter       *resultFilter // for a remote listing that the caller may see only in part; otherwise nil
 }

@@ -1,0 +1,181 @@
+package worker
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// A suspect shares a worker once it has waited for long enough, because most crashes are not caused by any call.
+const (
+	// maxIsolationWait is that time, unless half the time to the call's deadline is less.
+	maxIsolationWait = 10 * time.Second
+
+	// More than maxIsolated suspects would take too long one at a time. Each then waits twice as long as it had run, within
+	// these limits. So the likeliest cause is still tried alone, and has time to crash its worker.
+	maxIsolated    = 32
+	minCrowdedWait = 250 * time.Millisecond
+	maxCrowdedWait = time.Second
+)
+
+// maxHeadStart limits the delay of a suspect that had run for long. The calls of a worker fail all at once, and without it the
+// free workers would go to any of them.
+const maxHeadStart = 50 * time.Millisecond
+
+// A suspect is a call whose worker has crashed. It fails if a second one does; see [rpcerr.MaxCrashes].
+type suspect struct {
+	group   *group
+	request slotRequest
+	started time.Time // its lost attempt; zero if that was on another node
+
+	worker   *Worker       // set on admission; nil if no worker is eligible
+	admitted chan struct{} // closed on admission
+}
+
+// isolation gives each worker one suspect at a time. Otherwise the calls that ran beside a fatal one would follow it to the
+// next worker, and fail with it. Other calls are not held up. The zero value is ready to use.
+type isolation struct {
+	mu      sync.Mutex // acquired before group.mu
+	running map[*Worker]int
+
+	// The call that started last before a crash is its likeliest cause, so it comes first, and does not end up among those
+	// that share a worker. The node's limit on calls in flight bounds the length.
+	waiting []*suspect
+}
+
+// admit waits until s has a worker, or there is none that it could use. Unless it fails, the caller must call release.
+func (i *isolation) admit(ctx context.Context, s *suspect) *rpcerr.Error {
+	s.admitted = make(chan struct{})
+	var ran time.Duration
+	if !s.started.IsZero() {
+		ran = time.Since(s.started)
+	}
+	s.wait(ctx, min(ran/16, maxHeadStart))
+	i.enqueue(s)
+	limit := maxIsolationWait
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/2)
+	}
+	first := min(max(2*ran, minCrowdedWait), maxCrowdedWait)
+	if ended := s.wait(ctx, min(first, limit)); !ended && !i.crowded() {
+		s.wait(ctx, limit-first)
+	}
+
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	at := slices.Index(i.waiting, s)
+	if at < 0 {
+		return nil
+	}
+	i.waiting = slices.Delete(i.waiting, at, at+1)
+	if ctx.Err() != nil {
+		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
+	}
+	i.assign(s, i.choose(s))
+	return nil
+}
+
+// enqueue admits s, or else adds it to those that wait.
+func (i *isolation) enqueue(s *suspect) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if admitted := i.tryAdmit(s); !admitted {
+		at := sort.Search(len(i.waiting), func(n int) bool { return i.waiting[n].started.Before(s.started) })
+		i.waiting = slices.Insert(i.waiting, at, s)
+	}
+}
+
+// wait waits for at most d, and reports whether s was admitted or ctx is done.
+func (s *suspect) wait(ctx context.Context, d time.Duration) (ended bool) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-s.admitted:
+	case <-ctx.Done():
+	case <-timer.C:
+		return false
+	}
+	return true
+}
+
+// crowded reports whether there are more than maxIsolated suspects.
+func (i *isolation) crowded() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	n := len(i.waiting)
+	for _, running := range i.running {
+		n += running
+	}
+	return n > maxIsolated
+}
+
+// release ends the turn of an admitted suspect.
+func (i *isolation) release(s *suspect) {
+	if s.worker == nil {
+		return
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.running[s.worker]--
+	if i.running[s.worker] > 0 {
+		return
+	}
+	delete(i.running, s.worker)
+	if next := slices.IndexFunc(i.waiting, i.tryAdmit); next >= 0 {
+		i.waiting = slices.Delete(i.waiting, next, next+1)
+	}
+}
+
+// dispatch admits the suspects that need not wait any more. It must follow every change of a group's members.
+func (i *isolation) dispatch() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.waiting = slices.DeleteFunc(i.waiting, i.tryAdmit)
+}
+
+// tryAdmit admits s unless all its workers have a suspect, and reports whether it has. The caller holds i.mu.
+func (i *isolation) tryAdmit(s *suspect) bool {
+	w := i.choose(s)
+	if i.running[w] > 0 {
+		return false
+	}
+	i.assign(s, w)
+	return true
+}
+
+// choose returns the best of the eligible workers that have the fewest suspects, or nil. The caller holds i.mu.
+func (i *isolation) choose(s *suspect) *Worker {
+	g := s.group
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var best *member
+	fewest := 0
+	for _, m := range g.members {
+		n := i.running[m.worker]
+		if m.eligible(s.request) && (best == nil || n < fewest || n == fewest && s.request.prefers(m, best)) {
+			best = m
+			fewest = n
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	return best.worker
+}
+
+// assign admits s to w, which may be nil. The caller holds i.mu.
+func (i *isolation) assign(s *suspect, w *Worker) {
+	s.worker = w
+	close(s.admitted)
+	if w == nil {
+		return
+	}
+	if i.running == nil {
+		i.running = make(map[*Worker]int)
+	}
+	i.running[w]++
+}

@@ -1,0 +1,62 @@
+package protocoltest_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestCallsOfRestartingWorker plays the worker of a supervised process, and calls it from its own node and from another.
+func TestCallsOfRestartingWorker(t *testing.T) {
+	log := supervisingNode{&testkit.Journal{All: true}, t}
+	host := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	other := testkit.Serve(t, mpreg.Config{Peers: []string{host.URL()}})
+	supervise(t, host, "head -c 1")
+	url, token, _ := log.key()
+	w := testkit.DialWorker(t, url, showing(token))
+	w.Register(`{"fun":"f","locs":["shard=1"]},{"fun":"dropped"}`)
+	testkit.Acquainted(t, host, other)
+	testkit.Must(t, w.Close())
+	testkit.Eventually(t, "the functions are withdrawn", func() bool { return len(offersOf(host)) == 0 })
+
+	for _, s := range []*mpreg.Server{host, other} {
+		wantRestarting(t, s, mpreg.At())
+		wantRestarting(t, s, mpreg.At("shard=1"))
+		wantRestarting(t, s, mpreg.Key("k"))
+		wantRestarting(t, s, mpreg.OnNode(host.Name()))
+		if _, err := s.Client().With(mpreg.At("shard=2")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+			t.Errorf("with a loc that the worker never had: %v", err)
+		}
+	}
+
+	var graph mpreg.Request
+	graph.Add("f", graph.Add("f").AtEach("shard=*"))
+	waiting := testkit.Later(func() (*mpreg.Response, error) { return other.Client().Do(t.Context(), &graph) })
+	w = testkit.DialWorker(t, url, showing(token))
+	w.Register(`{"fun":"f","locs":["shard=1"]}`)
+	w.Respond(w.NextCall(), "1")
+	w.Respond(w.NextCall(), "2")
+	testkit.Must(t, testkit.Within(t, "the graph's result", waiting).Err)
+	for _, s := range []*mpreg.Server{host, other} {
+		testkit.Eventually(t, "the dropped function is unknown", func() bool {
+			_, err := s.Client().Call(t.Context(), "dropped")
+			return errors.Is(err, mpreg.NotFound)
+		})
+	}
+}
+
+// wantRestarting waits until a call of f says that its worker is restarting. On a slow machine, it may time out first.
+func wantRestarting(t *testing.T, s *mpreg.Server, option mpreg.CallOption) {
+	t.Helper()
+	testkit.Eventually(t, "the call is unavailable", func() bool {
+		_, err := s.Client().With(option, mpreg.Timeout(100*time.Millisecond)).Call(t.Context(), "f")
+		e := testkit.AsError(t, err)
+		if e.Code != mpreg.Unavailable && e.Code != mpreg.DeadlineExceeded {
+			t.Fatalf("got %v", e)
+		}
+		return e.Code == mpreg.Unavailable && e.Details["restarting"] == true
+	})
+}
