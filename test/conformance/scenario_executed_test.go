@@ -144,3 +144,46 @@ func applicationError(c *cell) {
 	c.wantDetails(got, want)
 	c.wantRuns(p, 1)
 }
+
+// fatalCall crashes each worker that the call reaches. The function is idempotent, or else only the request is.
+func fatalCall(function string) func(*cell) {
+	return func(c *cell) {
+		c.ownCluster(mpreg.Config{})
+		p := c.newProbe()
+		r := call(function, p.key)
+		r.idempotent = true
+		req, _ := c.startRunning(r, p)
+		c.addHost()
+		c.addHost()
+		c.host.crash()
+		second, early := c.awaitRun(req, p)
+		if second.host == nil {
+			c.Fatalf("the call was not retried: %v", early)
+		}
+		second.host.crash()
+		got := c.await(req)
+		c.wantError(got, mpreg.Internal, maybe)
+		c.wantDetails(got, details{"function": function, "crashed_workers": 2})
+		c.wantUsable()
+		c.wantRuns(p, 2)
+	}
+}
+
+func bystanderOfFatalCall(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	probes := []*probe{c.newProbe(), c.newProbe()}
+	first, _ := c.startRunning(call("block-idempotent", probes[0].key), probes[0])
+	second, _ := c.startRunning(call("block-idempotent", probes[1].key), probes[1])
+	c.addHost()
+	c.addHost()
+	c.host.crash()
+	fatal, _ := c.awaitRun(first, probes[0])
+	bystander, early := c.awaitRun(second, probes[1])
+	if fatal.host == nil || bystander.host == nil || fatal.host == bystander.host {
+		c.Fatalf("the calls were not retried on different workers: %v", early)
+	}
+	fatal.host.crash()
+	c.wantError(c.await(first), mpreg.Internal, maybe)
+	probes[1].release()
+	c.wantResult(c.await(second), "done")
+}

@@ -1,0 +1,248 @@
+package clustertest_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+const (
+	idempotentF = `{"fun":"f","idempotent":true}`
+	plainF      = `{"fun":"f"}`
+)
+
+// fragileWorkers provide f(ms, fatal), which takes that long and then returns ms or crashes its worker.
+type fragileWorkers struct {
+	*mpregtest.Cluster
+	t       *testing.T
+	crashes atomic.Int64
+}
+
+// newFragileWorkers returns a cluster whose node i has perNode[i] workers.
+func newFragileWorkers(t *testing.T, offer string, perNode ...int) *fragileWorkers {
+	t.Helper()
+	f := &fragileWorkers{Cluster: mpregtest.NewCluster(t, len(perNode)), t: t}
+	for node, n := range perNode {
+		for range n {
+			f.start(node, offer)
+		}
+	}
+	f.WaitConverged()
+	return f
+}
+
+func (f *fragileWorkers) start(node int, offer string) {
+	socket := testkit.DialWorker(f.t, f.Node(node).URL(), websocket.Dialer{NetDialContext: f.Dial})
+	socket.Register(offer)
+	testkit.Must(f.t, socket.SetReadDeadline(time.Time{}))
+	alive, end := context.WithCancel(f.t.Context())
+	var running sync.WaitGroup
+	var writing sync.Mutex
+	run := func(u string, ms int, fatal bool) {
+		select {
+		case <-time.After(time.Duration(ms) * time.Millisecond):
+		case <-alive.Done():
+		}
+		writing.Lock()
+		defer writing.Unlock()
+		switch {
+		case alive.Err() != nil:
+		case fatal:
+			f.crashes.Add(1)
+			end()
+			_ = socket.Close()
+		default:
+			_ = socket.WriteJSON(map[string]any{"role": "internal-answer", "u": u, "answer": ms})
+		}
+	}
+	running.Go(func() {
+		for {
+			var ms int
+			var fatal bool
+			call := struct {
+				Role, U string
+				Args    []any
+			}{Args: []any{&ms, &fatal}}
+			if _, data, err := socket.ReadMessage(); err != nil || json.Unmarshal(data, &call) != nil {
+				return
+			}
+			if call.Role == "internal-rpc" {
+				running.Go(func() { run(call.U, ms, fatal) })
+			}
+		}
+	})
+	f.t.Cleanup(func() {
+		end()
+		_ = socket.Close()
+		running.Wait()
+	})
+}
+
+// wantBlamed fails the test unless err blames a call that has crashed two workers, and no more crash later.
+func (f *fragileWorkers) wantBlamed(err error) {
+	f.t.Helper()
+	testkit.Pass(time.Minute)
+	if n := f.crashes.Load(); n != 2 {
+		f.t.Errorf("%d workers crashed; the call returned %v", n, err)
+	}
+	e := testkit.AsError(f.t, err)
+	if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || e.Function != "f" ||
+		fmt.Sprint(e.Details["crashed_workers"]) != "2" || !strings.Contains(e.Message, "likely cause") {
+		f.t.Errorf("got %v %v", e, e.Details)
+	}
+}
+
+func TestFatalCallCostsTwoWorkers(t *testing.T) {
+	calls := map[string]func(context.Context, *mpreg.Client) error{
+		"call": func(ctx context.Context, c *mpreg.Client) error {
+			_, err := c.Call(ctx, "f", 100, true)
+			return err
+		},
+		"chain": func(ctx context.Context, c *mpreg.Client) error {
+			var r mpreg.Request
+			r.Add("f", r.Add("f", 100, false), true)
+			_, err := c.Do(ctx, &r)
+			return err
+		},
+	}
+	for _, tt := range []struct {
+		name, offer string
+		options     []mpreg.CallOption
+	}{
+		{"idempotent function", idempotentF, nil},
+		{"idempotent client", plainF, []mpreg.CallOption{mpreg.Idempotent()}},
+		{"both", idempotentF, []mpreg.CallOption{mpreg.Idempotent(), mpreg.WaitForRoute()}},
+		{"key", idempotentF, []mpreg.CallOption{mpreg.Key("k")}},
+		{"early hedge", idempotentF, []mpreg.CallOption{mpreg.Hedge(10 * time.Millisecond), mpreg.Idempotent()}},
+		{"late hedge", idempotentF, []mpreg.CallOption{mpreg.Hedge(150 * time.Millisecond)}},
+	} {
+		for _, perNode := range [][]int{{4}, {0, 4}, {1, 3}, {0, 1, 1, 1, 1}, {0, 3, 3}} {
+			for kind, call := range calls {
+				t.Run(fmt.Sprint(tt.name, perNode, kind), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						f := newFragileWorkers(t, tt.offer, perNode...)
+						f.wantBlamed(call(t.Context(), f.Node(0).Client().With(tt.options...)))
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestFatalCallThroughRelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFragileWorkers(t, idempotentF, 1, 0, 3)
+		f.Cut(0, 2)
+		f.Cut(2, 0)
+		testkit.Pass(time.Minute)
+		_, err := f.Node(0).Client().Call(t.Context(), "f", 100, true)
+		f.wantBlamed(err)
+	})
+}
+
+// TestCallsBesideFatalOneSucceed has slow calls on every worker when the fatal one arrives, and more after it.
+func TestCallsBesideFatalOneSucceed(t *testing.T) {
+	for _, tt := range []struct {
+		offer         string
+		perNode       []int
+		before, after int
+	}{
+		{idempotentF, []int{3}, 9, 3},
+		{idempotentF, []int{0, 1, 1, 1}, 6, 3},
+		{idempotentF, []int{3}, 300, 0},
+		{`{"fun":"f","idempotent":true,"max_concurrent":2}`, []int{4}, 5, 3},
+	} {
+		t.Run(fmt.Sprint(tt), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFragileWorkers(t, tt.offer, tt.perNode...)
+				client := f.Node(0).Client()
+				var calls sync.WaitGroup
+				innocent := func(n int) {
+					for range n {
+						calls.Go(func() {
+							if got, err := mpreg.Call[int](t.Context(), client, "f", 1000, false); got != 1000 {
+								t.Errorf("an innocent call failed: %v", err)
+							}
+						})
+					}
+					testkit.Pass(50 * time.Millisecond)
+				}
+				innocent(tt.before)
+				testkit.Pass(300 * time.Millisecond)
+				fatal := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "f", 100, true) })
+				testkit.Pass(50 * time.Millisecond)
+				innocent(tt.after)
+				calls.Wait()
+				f.wantBlamed((<-fatal).Err)
+			})
+		})
+	}
+}
+
+// TestOrderlyExitsAreNoCrashes loses a call twice in that way, and once to a crash.
+func TestOrderlyExitsAreNoCrashes(t *testing.T) {
+	for name, leave := range map[string]func(testkit.Worker){
+		"goodbye": func(w testkit.Worker) {
+			w.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+		},
+		"close frame": func(w testkit.Worker) {
+			testkit.Must(w.T, w.WriteMessage(websocket.CloseMessage, websocket.FormatCloseMessage(websocket.CloseGoingAway, "")))
+			_, _, _ = w.ReadMessage()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 1)
+				start := func() testkit.Worker {
+					w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
+					w.Register(idempotentF)
+					return w
+				}
+				w := start()
+				result := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), c.Client(), "f") })
+				for _, end := range []func(testkit.Worker){leave, func(testkit.Worker) {}, leave} {
+					w.NextCall()
+					next := start()
+					end(w)
+					_ = w.Close()
+					w = next
+				}
+				w.Respond(w.NextCall(), "7")
+				if got := <-result; got.Value != 7 {
+					t.Errorf("got %v", got)
+				}
+			})
+		})
+	}
+}
+
+// TestOnlyResentRequestInheritsCrash checks that the crash of a failed call is not held against a different or later one.
+func TestOnlyResentRequestInheritsCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFragileWorkers(t, plainF, 5)
+		client := f.Node(0).Client()
+		crash := func(what string, c *mpreg.Client, ms int) {
+			if _, err := c.Call(t.Context(), "f", ms, true); !errors.Is(err, mpreg.Unavailable) {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+		crash("the first call", client, 1)
+		crash("other arguments", client, 2)
+		crash("another client", f.Node(0).Client(), 2)
+		testkit.Pass(2 * time.Second)
+		crash("a later call", client, 2)
+	})
+}
