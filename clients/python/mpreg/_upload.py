@@ -9,6 +9,7 @@ import functools
 import inspect
 import io
 import math
+import os
 from collections.abc import AsyncGenerator, AsyncIterable, Callable, Generator, Iterator
 from typing import Any
 
@@ -148,11 +149,26 @@ def _items_of(source: Any) -> Iterator[Any] | AsyncIterable[Any]:
 
 
 def _chunks(file: Any) -> Iterator[Any]:
-    # read1 passes on what a pipe has, without waiting for more. A wrapper may have changed only read, though, and
-    # only read tells the end from a non-blocking file without data.
-    prompt = type(file) is io.BufferedReader
-    while chunk := (prompt and file.read1(CHUNK_BYTES)) or _checked(file.read(CHUNK_BYTES)):
+    if type(file) is io.BufferedReader and not file.seekable():  # a subclass may have changed read
+        # The raw file passes on what a pipe has, without waiting for more. It also waits without the buffer's lock,
+        # which would keep the program from closing the file, and abort the interpreter at its exit.
+        while chunk := _buffered(file):
+            yield chunk
+        file = file.raw
+    while chunk := _checked(file.read(CHUNK_BYTES)):
         yield chunk
+
+
+def _buffered(file: io.BufferedReader[Any]) -> bytes:
+    """Returns bytes that are available, if possible without waiting. If there are none, the buffer is empty."""
+    if os.name != "posix" or type(file.raw) is not io.FileIO:  # such as a socket's; this waits for any bytes
+        return file.read1(CHUNK_BYTES)
+    was_blocking = os.get_blocking(file.fileno())
+    os.set_blocking(file.fileno(), False)
+    try:
+        return file.read1(CHUNK_BYTES)
+    finally:
+        os.set_blocking(file.fileno(), was_blocking)
 
 
 async def _chunks_async(file: Any) -> AsyncGenerator[Any, None]:

@@ -2,6 +2,7 @@
 
 import asyncio
 import base64
+import contextlib
 import contextvars
 import dataclasses
 import inspect
@@ -9,7 +10,9 @@ import io
 import itertools
 import json
 import os
+import sys
 import threading
+import unittest
 
 import mpreg
 from tests.fakenode import PATIENCE, AsyncCase, draining, echo, failing, ignore
@@ -91,6 +94,25 @@ class UploadTest(AsyncCase):
             await node.next("input")
             sink.close()
             self.assertEqual(await call, ["YWJj"])
+
+    @unittest.skipUnless(os.name == "posix", "needs non-blocking pipes")
+    async def test_idle_pipe_does_not_keep_the_program_from_exiting(self):
+        def respond_to_the_first_item(peer, message):
+            if message["role"] == "rpc":
+                pull(peer, message, 1000)
+            elif message["role"] == "input":
+                peer.respond(message, {"f": message["item"]})
+
+        script = f"""import sys, mpreg
+with sys.stdin.buffer as pipe:
+    pipe.readline()
+    print(mpreg.BlockingCluster({self.node(respond_to_the_first_item).url!r}).call("f", pipe))"""
+        pipes = {"stdin": asyncio.subprocess.PIPE, "stdout": asyncio.subprocess.PIPE}
+        child = await asyncio.create_subprocess_exec(sys.executable, "-c", script, **pipes)
+        with contextlib.closing(child.stdin):
+            child.stdin.write(b"header\nabc")  # the rest is in the file's buffer when the call begins
+            self.assertEqual(await asyncio.wait_for(child.stdout.read(), PATIENCE), b"YWJj\n")
+            self.assertEqual(await child.wait(), 0)
 
     async def test_what_is_not_an_input(self):
         @dataclasses.dataclass
