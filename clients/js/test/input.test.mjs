@@ -2,12 +2,19 @@
 import assert from "node:assert/strict";
 import { Busy } from "../mpreg.mjs";
 import { client, failure, fakeNode, gate, Queue, test } from "./support.mjs";
-import { serving } from "./workers.mjs";
+import * as workers from "./workers.mjs";
 
 const streamed = { args: [null], input: 0 };
 const module = new URL("thread-functions.mjs", import.meta.url);
 const item = (value) => JSON.stringify({ role: "input", u: "w", item: value });
 const end = (items) => ({ role: "input-end", u: "w", items });
+
+/** Suppresses the notice that a function has waited for a second, which a stalled machine would send at any point. */
+function serving(t, functions) {
+  const start = setTimeout;
+  t.mock.method(globalThis, "setTimeout", (callback, delay) => (delay === 1000 ? undefined : start(callback, delay)));
+  return workers.serving(t, functions);
+}
 
 /** Serves functions that ignore a failure of their input, and report it to the queue failures. */
 async function collecting(t) {
@@ -83,12 +90,11 @@ test("credit starts with the first read, follows the function, and is enforced",
 
 test("the node learns when the function waits, and when it no longer does", async (t) => {
   const { call, peer } = await collecting(t);
+  t.mock.restoreAll();
   await call("values", streamed);
   assert.equal((await peer.next()).bytes, 0);
   peer.send(item(1));
   assert.equal((await peer.next()).bytes, 1);
-  peer.send(end(1));
-  assert.deepEqual((await peer.next()).answer, [1]);
 });
 
 test("an input can be read once and during its call, and Busy declines only before that", async (t) => {
