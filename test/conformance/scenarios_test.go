@@ -16,6 +16,9 @@ var scenarios = []scenario{
 	{"executed/idempotent-retry", idempotentRetry, "An idempotent call moves to another executor after a crash."},
 	{"executed/wide-retry", wideRetry, "So do all calls of a request that is wider than the retry budget."},
 	{"executed/lost-retry", lostRetry, "A retry that finds no executor does not deny the first run."},
+	{"crash/fatal-call", fatalCall("block-idempotent"), "A call fails as the likely cause once two workers have crashed while running it."},
+	{"crash/resent-call", fatalCall("block"), "So it does if its client sends it again."},
+	{"crash/bystander", bystanderOfFatalCall, "The calls of a crashed worker are retried on different workers."},
 	{"executed/idempotent-client", idempotentNotExecuted, "A command without a provider stays not executed for an idempotent client, which repeats nothing."},
 	{"executed/lost-coordinator", lostCoordinator, "A call whose coordinator crashes may have run, and is canceled."},
 
@@ -154,6 +157,8 @@ type exclusion struct {
 }
 
 var exclusions = []exclusion{
+	{[]string{"crash/*"}, []string{local, remote}, "The executor is not a worker."},
+	{[]string{"crash/resent-call"}, []string{"in-process", "client-for", "websocket", "http", "cli"}, "The caller never sends a request again."},
 	{
 		[]string{"executed/lost-executor", "executed/*-retry", "drain/executor", "stream/lost-executor", "input-stream/failover", "input-stream/lost-executor"},
 		[]string{local}, "The executor is the coordinator, which has its own scenario.",
