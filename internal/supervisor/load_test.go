@@ -2,6 +2,7 @@ package supervisor_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -31,13 +32,13 @@ const workerDir = "SUPERVISOR_TEST_DIR"
 func runWorker(dir string) {
 	must := func(err error) {
 		if err != nil {
-			log.Fatal(err)
+			log.Fatal(err) //nolint:revive // this is the main function of a process
 		}
 	}
 	code, err := os.ReadFile(filepath.Join(dir, "code"))
 	must(err)
 	if string(code) == "broken" {
-		log.Fatal("syntax error")
+		must(errors.New("syntax error"))
 	}
 	runs, err := os.OpenFile(filepath.Join(dir, "runs"), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	must(err)

@@ -6,7 +6,7 @@ import "time"
 // compared with the one that it replaces.
 
 const (
-	// probation is how long a new process must outlive its first HELLO. A program that fails right after
+	// probation is how long a new process must outlive its last HELLO. A program that fails right after
 	// registering has not started either.
 	probation = time.Second
 
@@ -14,7 +14,7 @@ const (
 	// After that, they count as removed from the code.
 	minPatience = 10 * time.Second
 
-	// maxStartup after its first HELLO, further functions are not part of a process's start.
+	// maxStartup is how long after its first HELLO further functions count as part of a process's start.
 	maxStartup = 5 * time.Minute
 )
 
@@ -49,5 +49,5 @@ func (r *registration) complete(old registration, lacking bool) bool {
 	case lacking:
 		return time.Since(r.last) >= minPatience+2*old.last.Sub(old.first)
 	}
-	return time.Since(r.first) >= probation
+	return time.Since(r.last) >= probation
 }

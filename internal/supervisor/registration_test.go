@@ -27,7 +27,7 @@ func TestRegistrationComplete(t *testing.T) {
 	}{
 		"nothing registered":          {next: []hello{{0, 0}}, want: never},
 		"all at once":                 {next: []hello{{time.Minute, 2}}, want: time.Second},
-		"all, slowly":                 {next: []hello{{0, 1}, {time.Minute, 2}}, want: 0},
+		"all, slowly":                 {next: []hello{{0, 1}, {time.Minute, 2}}, want: time.Second},
 		"one removed":                 {old: []hello{{0, 2}}, next: []hello{{0, 1}}, lacking: true, want: 10 * time.Second},
 		"one removed, HELLO repeated": {next: []hello{{0, 1}, {4 * time.Second, 1}}, lacking: true, want: 6 * time.Second},
 		"the old one was slow":        {old: []hello{{0, 1}, {time.Minute, 2}}, next: []hello{{0, 1}}, lacking: true, want: 130 * time.Second},

@@ -21,7 +21,7 @@ const (
 	minBackoff = 100 * time.Millisecond // before a restart
 	maxBackoff = 30 * time.Second       // a run longer than this resets the backoff
 
-	// minUptime after its registration, a process has been of use even if no call has come.
+	// minUptime is how long a process must have been registered to have been of use without any call.
 	minUptime = 5 * time.Second
 )
 

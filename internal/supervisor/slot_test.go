@@ -364,10 +364,8 @@ func TestStuckWorkerIsReplaced(t *testing.T) {
 		t.Fatal("a worker with a free slot is being replaced")
 	}
 	abandon()
-	waiting := p.call(t.Context(), "f")
 	next := p.next(limited)
-	next.Respond(next.NextCall(), "1")
-	testkit.Must(t, testkit.Within(t, "the waiting call", waiting).Err)
+	p.expectServing(next, "f")
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
 	next.end(0)
 }
