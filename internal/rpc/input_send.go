@@ -55,9 +55,8 @@ type InputSender[ID any] struct {
 
 // NewInputSender returns the sender for one attempt of a call. The caller must stop it when that has ended.
 func NewInputSender[ID any](ctx context.Context, input *wire.Input, w InputWriter[ID]) *InputSender[ID] {
-	s := &InputSender[ID]{writer: w, input: input, credit: flow.NewByteCredit()}
-	s.ctx, s.cancel = context.WithCancel(ctx)
-	return s
+	ctx, cancel := context.WithCancel(ctx)
+	return &InputSender[ID]{writer: w, input: input, ctx: ctx, cancel: cancel, credit: flow.NewByteCredit()}
 }
 
 // Grant adds credit for call id, and starts sending on the first call. A credit of 0 reports that the
