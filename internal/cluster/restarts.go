@@ -46,7 +46,8 @@ func (t *restarts) learn(m *Member, absences []wire.Absence, whole bool) {
 func (t *restarts) set(m *Member, a *wire.Absence) {
 	restart := &registry.Restart{Since: time.Now().Add(-absenceAge(a, m.routed)), Offers: make(map[string][][]string)}
 	for _, o := range a.Offers {
-		restart.Offers[strings.Clone(o.Name)] = append(restart.Offers[o.Name], cloneStrings(o.Locs))
+		function := strings.Clone(o.Name)
+		restart.Offers[function] = append(restart.Offers[function], cloneStrings(o.Locs))
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
