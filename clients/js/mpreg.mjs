@@ -1108,12 +1108,13 @@ async function createWebSocket(url, { protocols, tls, lookup }, handshake) {
     const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher)
       return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
+    const offered = [...protocols, "mpreg.progress"]; // without the TCP socket, only messages show that a node is alive
     if (!tls)
-      return new Global(url, protocols);
+      return new Global(url, offered);
     if ("Bun" in globalThis)
-      return new Global(url, { protocols, tls });
+      return new Global(url, { protocols: offered, tls });
     if (deno)
-      return denoWebSocket(Global, deno, url, protocols, tls);
+      return denoWebSocket(Global, deno, url, offered, tls);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
   const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }); // the node limits the size
@@ -1318,6 +1319,7 @@ class Link {
   #messagesReceived = 0;
   #sentSinceReceive = 0;
   #responseOverdue = false;
+  #announcedBytes; // the size of the next message if it is large; undefined unless the node reports progress
 
   /** Connects and authenticates, or throws an MpregError. */
   static async open(url, target, config, signal, lookup) {
@@ -1517,6 +1519,11 @@ class Link {
       this.close(`${redact(this.url)} sent a malformed message: ${messageOf(error)}`);
       return;
     }
+    if (message.role === "progress") {
+      this.#announcedBytes = message.bytes ?? 0;
+      return;
+    }
+    this.#announcedBytes &&= 0;
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
     const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
     const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
@@ -1544,6 +1551,8 @@ class Link {
   }
 
   #bytesInTransit() {
+    if (this.#announcedBytes !== undefined)
+      return this.#announcedBytes; // such a node also reports on uploads
     return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
   }
 

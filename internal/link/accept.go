@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Accept upgrades an HTTP request to a link. checkOrigin validates the Origin header; if
@@ -38,7 +40,11 @@ func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func
 		return nil, fmt.Errorf("connection from %s: %w", r.RemoteAddr, err)
 	}
 	h.conn.in.masked = true
-	return newLink(ws, h.conn, cfg), nil
+	l := newLink(ws, h.conn, cfg)
+	if !l.framed && slices.Contains(websocket.Subprotocols(r), wire.ProgressSubprotocol) {
+		l.reportProgress()
+	}
+	return l, nil
 }
 
 // offersDeflate reports whether any of the client's permessage-deflate offers is

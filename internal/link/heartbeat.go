@@ -3,6 +3,8 @@ package link
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 const (
@@ -53,7 +55,30 @@ func (l *Link) inputDrained() {
 func (l *Link) queueHeartbeat() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.closing == nil && !l.queue.wantPong { // the response to a ping must keep its payload
+	switch {
+	case l.closing != nil:
+	case l.queue.progress:
+		l.queueProgress()
+	case !l.queue.wantPong: // the response to a ping must keep its payload
 		l.queuePongLocked(nil)
 	}
+}
+
+// reportProgress makes transfers visible to a peer that sees neither pongs nor parts of messages. The first progress
+// message tells it that it can rely on them.
+func (l *Link) reportProgress() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queue.progress = true
+	l.queueProgress()
+}
+
+// queueProgress queues a heartbeat as a message, unless another message is on its way; mu is held.
+func (l *Link) queueProgress() {
+	if !l.isOpen() || l.queue.blocked || !l.queue.scheduler.empty() {
+		return
+	}
+	message := wire.AppendProgress(nil, 0)
+	l.queue.addDirect(Text, len(message), [][]byte{message})
+	l.scheduleFlush()
 }

@@ -1,6 +1,10 @@
 package link
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/wire"
+)
 
 const (
 	// promptBytes is the size of the largest message that goes ahead of bulk transfers, and how much a stream that was idle
@@ -24,9 +28,10 @@ const (
 // waits for the writes that are in progress, however many transfers there are, and no transfer starves. This is how fq_codel
 // treats sparse flows (RFC 8290).
 type scheduler struct {
-	framed  bool
-	out     output // the next write
-	blocked bool   // the flusher is waiting for the socket
+	framed   bool
+	progress bool   // the peer has asked for progress messages
+	out      output // the next write
+	blocked  bool   // the flusher is waiting for the socket
 
 	control     transferList
 	prompt      transferList
@@ -160,6 +165,10 @@ func (s *scheduler) turn(t *transfer, limit int) {
 		}
 	default:
 		s.beginLarge(t)
+		if s.progress {
+			notice := wire.AppendProgress(nil, t.large.size)
+			s.addDirect(Text, len(notice), [][]byte{notice})
+		}
 		s.fragmenting = &transfer{large: t.large, changed: t.changed} // the rest can no longer be withdrawn
 		t.large = nil
 		s.writeFragment()

@@ -65,6 +65,7 @@ export class Link {
   #messagesReceived = 0;
   #sentSinceReceive = 0;
   #responseOverdue = false;
+  #announcedBytes?: number; // the size of the next message if it is large; undefined unless the node reports progress
 
   /** Connects and authenticates, or throws an MpregError. */
   static async open(url: string, target: Target, config: Config, signal: AbortSignal, lookup?: AddressLookup): Promise<Link> {
@@ -244,6 +245,11 @@ export class Link {
       this.close(`${redact(this.url)} sent a malformed message: ${messageOf(error)}`);
       return;
     }
+    if (message.role === "progress") {
+      this.#announcedBytes = message.bytes ?? 0;
+      return;
+    }
+    this.#announcedBytes &&= 0;
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
     const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
     const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
@@ -270,6 +276,7 @@ export class Link {
   }
 
   #bytesInTransit(): number {
+    if (this.#announcedBytes !== undefined) return this.#announcedBytes; // such a node also reports on uploads
     return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
   }
 

@@ -95,9 +95,10 @@ async function createWebSocket(url: string, { protocols, tls, lookup }: SocketOp
   if (Global && !isWsPackage) {
     const dispatcher = builtInDispatcher(tls, lookup);
     if (dispatcher) return new Global(url, { protocols, dispatcher: observed(dispatcher, handshake) });
-    if (!tls) return new Global(url, protocols);
-    if ("Bun" in globalThis) return new Global(url, { protocols, tls });
-    if (deno) return denoWebSocket(Global, deno, url, protocols, tls);
+    const offered = [...protocols, "mpreg.progress"]; // without the TCP socket, only messages show that a node is alive
+    if (!tls) return new Global(url, offered);
+    if ("Bun" in globalThis) return new Global(url, { protocols: offered, tls });
+    if (deno) return denoWebSocket(Global, deno, url, offered, tls);
   }
   const Ws = isWsPackage ? Global : await loadWsPackage();
   const ws = new Ws(url, protocols, { lookup, ...tls, maxPayload: 0 }) as WebSocket & NodeJS.EventEmitter; // the node limits the size

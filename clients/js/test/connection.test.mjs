@@ -258,6 +258,22 @@ test("in a browser, a small call on a dead connection gets no more time", async 
   assert.deepEqual(node.values, []); // each extension begins with another connection
 });
 
+test("with progress messages, only an announced download gets more time", async (t) => {
+  stopClock(t);
+  const node = await fakeNode(t);
+  const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
+  const download = cluster.call("f");
+  const request = await peer.next();
+  const upload = outcome(cluster.call("f", "x".repeat(1 << 20)));
+  await peer.next();
+  peer.silent = true;
+  peer.send({ role: "progress", bytes: 1 << 20 });
+  await (await node.next()).closed; // each extension begins with another connection
+  peer.succeed(request, "large");
+  assert.equal(await download, "large");
+  assert.deepEqual([await upload, node.values], [[1012, "maybe"], []]);
+});
+
 test("failing callbacks and unknown messages do not affect the call", async (t) => {
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);
   const call = cluster.with({ onEvent() { throw new Error("sync"); }, async onLeftOut() { throw new Error("async"); } }).call("f");
