@@ -277,6 +277,7 @@ export class Link {
 
   #bytesInTransit(): number {
     if (this.#announcedBytes !== undefined) return this.#announcedBytes; // such a node also reports on uploads
+    if (!this.#socket.tcp) return Infinity; // any download from an older node would be invisible
     return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
   }
 

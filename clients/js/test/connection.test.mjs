@@ -253,6 +253,7 @@ test("in a browser, a small call on a dead connection gets no more time", async 
   t.after(() => delete globalThis.document);
   const node = await fakeNode(t);
   const { cluster, peer } = await connected(t, [node], { keepalive: 160 });
+  peer.send({ role: "progress", bytes: 0 });
   peer.tcp.pause();
   assert.deepEqual(await outcome(cluster.call("f")), [1012, "maybe"]);
   assert.deepEqual(node.values, []); // each extension begins with another connection
