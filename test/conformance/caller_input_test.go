@@ -75,8 +75,8 @@ func feedProcess(process *exec.Cmd, items iter.Seq2[json.RawMessage, error]) err
 	return nil
 }
 
-// A scriptInput feeds the generator that a script passes to its SDK. The producer starts when that asks for its first
-// item, and is stopped when it is closed.
+// A scriptInput feeds the generator that a script passes to its SDK. That invokes "next" for each item, which starts the
+// producer, and "closed" when it ends, which stops it.
 type scriptInput struct {
 	open    context.Context
 	close   context.CancelFunc

@@ -222,7 +222,11 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input-stream/hedge"},
-		[]string{"http", "cli", "javascript"}, "The suite does not ask this caller for a hedge.",
+		[]string{"http", "cli"}, "The caller has no option for hedging a call with an input stream.",
+	},
+	{
+		[]string{"input-stream/hedge"},
+		[]string{"javascript"}, "Gap: the script does not pass the option to the SDK yet.",
 	},
 	{
 		[]string{"input-stream/hedge"},
