@@ -88,7 +88,7 @@ func TestServeAsInit(t *testing.T) {
 	script := `[ ! -e "$0" ] || exec cat; sleep 600 & sleep 600 & exit 7`
 	repaired := filepath.Join(t.TempDir(), "repaired")
 	node := startProcess(t, namespace, "--workers", "4", "--", "/bin/sh", "-c", script, repaired)
-	node.awaitLog("restarts=1")
+	node.awaitLog("pause=200ms")
 	if err := os.WriteFile(repaired, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

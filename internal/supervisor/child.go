@@ -192,8 +192,8 @@ func (c *child) stuckFunction(age time.Duration) string {
 	return ""
 }
 
-// logExit logs why a child that is done has ended.
-func (c *child) logExit(level slog.Level, message string, attrs ...any) {
+// log reports why a child that is done has ended.
+func (c *child) log(level slog.Level, message string, attrs ...any) {
 	all := []any{"worker", c.name}
 	if c.pid != 0 {
 		all = append(all, "pid", c.pid)

@@ -47,7 +47,7 @@ func (r *replacer) replaceAll(ctx context.Context, slots []*slot) error {
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for another replacement: %w", context.Cause(ctx))
 	}
-	r.node.Log.Info("replacing worker processes", "processes", len(slots))
+	r.node.Log.Info("replacing worker processes")
 	var failures []error
 	failed := make(map[*processSpec]bool)
 	replaced := 0
@@ -69,7 +69,7 @@ func (r *replacer) replaceAll(ctx context.Context, slots []*slot) error {
 	if len(failures) > 0 {
 		return fmt.Errorf("replaced %d of %d processes: %w", replaced, len(slots), errors.Join(failures...))
 	}
-	r.node.Log.Info("worker processes replaced", "processes", replaced, "took", time.Since(since))
+	r.node.Log.Info("worker processes replaced", "took", time.Since(since))
 	return nil
 }
 

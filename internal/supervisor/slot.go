@@ -80,12 +80,10 @@ func (s *slot) snapshot() slotState {
 	return s.state
 }
 
-// update changes the state, and returns the new one.
-func (s *slot) update(change func(*slotState)) slotState {
+func (s *slot) update(change func(*slotState)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.state)
-	return s.state
 }
 
 // requestReplacement returns once the slot has a registered process that was started after since. It is safe for
@@ -140,7 +138,7 @@ func (s *slot) awaitLastExit() {
 	if errors.Is(c.exit.err, process.ErrIgnoredStop) {
 		message = "worker process did not exit in time; killing it"
 	}
-	c.logExit(c.exit.level(), message)
+	c.log(c.exit.level(), message)
 }
 
 func (s *slot) start(as role) *child { return startChild(s.env, s.spec, s.succession, as) }
@@ -148,7 +146,7 @@ func (s *slot) start(as role) *child { return startChild(s.env, s.spec, s.succes
 // scheduleRestart begins the backoff after the current process has ended.
 func (s *slot) scheduleRestart() {
 	c := s.state.current
-	state := s.update(func(state *slotState) {
+	s.update(func(state *slotState) {
 		state.current = nil
 		state.lastExit = c.exit
 	})
@@ -156,7 +154,7 @@ func (s *slot) scheduleRestart() {
 	if c.exit.err == nil && wasUseful(c) {
 		s.delays.Reset()
 		s.restart = time.After(minBackoff - ran) // limits the rate even so
-		c.logExit(slog.LevelInfo, "worker process exited; restarting", "restarts", state.restarts)
+		c.log(slog.LevelInfo, "worker process exited; restarting")
 		return
 	}
 	if ran > maxBackoff {
@@ -164,7 +162,7 @@ func (s *slot) scheduleRestart() {
 	}
 	pause := s.delays.Duration()
 	s.restart = time.After(pause)
-	c.logExit(slog.LevelWarn, "worker process exited; restarting after backoff", "restarts", state.restarts, "pause", pause)
+	c.log(slog.LevelWarn, "worker process exited; restarting after backoff", "pause", pause)
 }
 
 // wasUseful reports whether a child that is done had finished a call, or had been available for one.
@@ -234,7 +232,7 @@ func (s *slot) awaitRegistration(ctx context.Context, next *child) error {
 				return nil
 			}
 		case <-crashed:
-			current.logExit(slog.LevelWarn, "worker process exited while its replacement was starting")
+			current.log(slog.LevelWarn, "worker process exited while its replacement was starting")
 			next.succeed(current)
 			s.update(func(state *slotState) {
 				state.current = next
@@ -275,7 +273,7 @@ func (s *slot) retire(c *child, message string) {
 	c.retire()
 	s.env.running.Go(func() {
 		<-c.done
-		c.logExit(c.exit.level(), message)
+		c.log(c.exit.level(), message)
 	})
 }
 

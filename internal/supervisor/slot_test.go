@@ -145,14 +145,14 @@ func TestBackoff(t *testing.T) {
 
 	idle := p.next(offerF)
 	idle.end(syscall.SIGTERM)
-	p.log.Await(t, "restarts=0 pause=100ms")
+	p.log.Await(t, "pause=100ms")
 
 	losing := p.next(offerF)
 	lost := p.call(t.Context(), "f")
 	losing.NextCall()
 	losing.end(syscall.SIGTERM)
 	testkit.Within(t, "the lost call", lost)
-	p.log.Await(t, "restarts=1 pause=200ms")
+	p.log.Await(t, "pause=200ms")
 	p.awaitExit(losing, backoff, "exit status 0")
 
 	useful := p.next(offerF)
@@ -163,7 +163,7 @@ func TestBackoff(t *testing.T) {
 	killed := p.next(offerF)
 	p.expectServing(killed, "f")
 	killed.end(syscall.SIGKILL)
-	p.log.Await(t, "restarts=3 pause=100ms")
+	p.log.Await(t, "pause=100ms")
 	p.awaitExit(killed, backoff, "signal: killed (")
 }
 
