@@ -33,14 +33,13 @@ func (r *pendingRequest) newJSONInput(request *wire.Request, budget flow.Budget)
 	}
 	s := r.session
 	sender := pullSender{link: s.link, kind: r.kind, u: r.key.u, window: r.window}
-	cfg := rpc.InputConfig{
-		Budget: budget, Windows: &s.inputWindows, Function: request.Commands[0].Function,
-		Pull: sender.pull, Decode: wire.DecodeInputMessage,
-	}
+	decode := wire.DecodeInputMessage
 	if s.attachments {
-		cfg.Decode = wire.DecodeAttachedInputMessage
+		decode = wire.DecodeAttachedInputMessage
 	}
-	return rpc.NewInputReceiver(cfg)
+	return rpc.NewInputReceiver(rpc.InputConfig{
+		Budget: budget, Windows: &s.inputWindows, Function: request.Commands[0].Function, Pull: sender.pull, Decode: decode,
+	})
 }
 
 // A pullSender grants credit to a JSON caller. It does not refer to the request, which is pooled.
