@@ -26,7 +26,7 @@ func newBatch[R any](n *Node, run R) *batch[R] {
 
 func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
 	if o.Declared {
-		return Shape{}
+		return Shape{}.WithInput(o.Input)
 	}
 	key := signature{o.Signature, o.Fingerprint}
 	s, ok := b.shapes[key]
@@ -34,7 +34,7 @@ func (b *batch[R]) shapeOf(o *wire.Offer) Shape {
 		s = ShapeOf(o.Signature, o.Fingerprint)
 		b.shapes[key] = s
 	}
-	return s.WithNames(o.Names)
+	return s.WithNames(o.Names).WithInput(o.Input)
 }
 
 // set returns a set that retains neither key nor offered.

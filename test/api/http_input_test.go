@@ -374,6 +374,8 @@ func TestOpenAPIDescribesInput(t *testing.T) {
 	testkit.Must(t, s.Register("flags", func(iter.Seq2[bool, error]) {}))
 	testkit.Must(t, s.Register("plain", func([]byte) {}))
 	testkit.Run(t, s)
+	testkit.RegisterWorker(t, s.URL(), `{"fun":"worker-bytes","input":{"position":0,"bytes":true}},{"fun":"worker-plain"},`+
+		`{"fun":"worker-flags","input":{"position":0},"schema":{"params":[{"type":"array","items":{"type":"boolean"}}]}}`)
 	var document struct {
 		Paths map[string]struct {
 			Put struct {
@@ -387,6 +389,10 @@ func TestOpenAPIDescribesInput(t *testing.T) {
 		"store": `{"application/octet-stream":{"schema":{"format":"binary","type":"string"}}}`,
 		"flags": `{"application/x-ndjson":{"schema":{"type":"boolean"}}}`,
 		"plain": "",
+
+		"worker-bytes": `{"application/octet-stream":{"schema":{"format":"binary","type":"string"}}}`,
+		"worker-flags": `{"application/x-ndjson":{"schema":{"type":"boolean"}}}`,
+		"worker-plain": "",
 	} {
 		put := document.Paths["/call/"+name].Put
 		const arg = `"name":"arg","required":true,"schema":{"maxItems":1,"minItems":1,"prefixItems":[{"type":"string"}],"type":"array"}`

@@ -104,9 +104,6 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	if err != nil {
 		return nil, err
 	}
-	if r.input != nil && !query.Has("arg") { // nothing else says that the body is a stream
-		req.Method = http.MethodPut
-	}
 	if r.input != nil {
 		req.Header.Set("Content-Type", "application/x-ndjson")
 		req.Header.Set("Expect", "100-continue")

@@ -28,8 +28,12 @@ type Description struct {
 	Worker    bool              `json:"worker,omitempty"`
 }
 
-// TakesReader reports whether parameter i is an io.Reader.
+// TakesReader reports whether parameter i is an io.Reader, or a worker's stream of bytes.
 func (d *Description) TakesReader(i int) bool {
+	if d.Worker && i < len(d.Params) {
+		s, err := parseSchema(d.Params[i])
+		return err == nil && s.input == inputBytes
+	}
 	types := paramTypes(d.Signature)
 	return !d.Worker && i < len(types) && types[i] == "io.Reader"
 }
@@ -100,7 +104,9 @@ func parseSignature(d *Description) (signature, error) {
 			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
 		}
 		p := param{schema: parsed}
-		if i < len(goTypes) && !d.Worker {
+		if d.Worker {
+			p = workerParam(parsed)
+		} else if i < len(goTypes) {
 			p.reader = d.TakesReader(i)
 			p.stream = p.reader || strings.HasPrefix(goTypes[i], "iter.Seq2[")
 			p.noStream = !p.stream

@@ -27,7 +27,8 @@ type schema struct {
 	AnyOf         []*schema
 	Default       json.RawMessage
 
-	wire wireForm
+	wire  wireForm
+	input string // the value of inputMark
 
 	// A very large schema describes each struct once. Its repeats have the same ID and no properties.
 	structID int

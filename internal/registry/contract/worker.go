@@ -18,6 +18,22 @@ func (s *signature) parseWorker(d *Description) (err error) {
 	return nil
 }
 
+// inputMark is in the schema of a worker's parameter that takes an input stream; see route.InputMark.
+const (
+	inputMark  = "x-input"
+	inputBytes = "bytes"
+)
+
+// workerParam returns a worker's parameter with the schema s. An input stream gets the form that it has in Go.
+func workerParam(s *schema) param {
+	if s.input == inputBytes {
+		chunk := &schema{Type: typeNames{"string", "null"}, Encoding: "base64"}
+		s = &schema{Type: typeNames{"array"}, Items: chunk, Title: s.Title, Default: s.Default, input: s.input, reader: true}
+	}
+	s.stream = s.input != ""
+	return param{schema: s, noStream: !s.stream && !s.opaque()}
+}
+
 // compareNamed compares the keyword arguments of two workers' functions.
 func (c *Contract) compareNamed(p *signature) []Difference {
 	if !p.worker {
