@@ -32,7 +32,6 @@ type connections struct {
 type connection struct {
 	socket net.Conn
 	closed chan struct{} // closed when its session has ended
-	served func() bool   // nil until it registers functions; guarded by connections.mu
 
 	// These belong to the goroutine of connections.watch.
 	lastReceived time.Time
@@ -58,14 +57,15 @@ func (c *connections) register(conn *connection, w *worker.Worker) {
 	defer c.mu.Unlock()
 	c.open[conn] = w
 	c.loaded = true
-	conn.served = w.TrackCalls()
 }
 
 func (c *connections) disconnect(conn *connection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if w := c.open[conn]; w != nil && w.HasServed() {
+		c.served = true
+	}
 	delete(c.open, conn)
-	c.served = c.served || conn.served != nil && conn.served()
 }
 
 // haveServed reports whether a connection that has closed had finished a call.

@@ -16,17 +16,11 @@ func (w *Worker) PendingCalls() []string {
 	return slices.Collect(maps.Keys(w.calls))
 }
 
-// TrackCalls returns a function that reports whether any call has ended before the worker's link did. It must be
-// called while the worker is connected.
-func (w *Worker) TrackCalls() (served func() bool) {
+// HasServed reports whether the worker has responded to any call.
+func (w *Worker) HasServed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	unfinished := w.calls // Pool.Disconnect leaves the lost calls in this map
-	return func() bool {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return w.lastID > uint64(len(unfinished))
-	}
+	return w.served
 }
 
 // SetUnresponsive sets whether new calls prefer the node's other workers to this one.
