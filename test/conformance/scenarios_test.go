@@ -226,10 +226,6 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{"input-stream/hedge"},
-		[]string{"javascript"}, "Gap: the script does not pass the option to the SDK yet.",
-	},
-	{
-		[]string{"input-stream/hedge"},
 		[]string{worker, pythonWorker, javascriptWorker}, "A hedge goes to another node, and the workers share one.",
 	},
 	{

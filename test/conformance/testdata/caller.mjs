@@ -91,8 +91,8 @@ suite.run({
   async send({ client, request }) {
     const abort = new AbortController();
     running.set(request.id, abort);
-    const { timeout_ms, headers, idempotent } = request;
-    const settings = { signal: abort.signal, timeout: timeout_ms || undefined, headers: headers ?? undefined, idempotent };
+    const { timeout_ms, headers, idempotent, hedge_ms } = request;
+    const settings = { signal: abort.signal, timeout: timeout_ms || undefined, headers: headers ?? undefined, idempotent, hedge: hedge_ms || undefined };
     try {
       return await perform(clusters.get(client).with(settings), request);
     } catch (error) {
