@@ -59,7 +59,7 @@ func (s *Server) describeCluster(ctx context.Context, name string) ([]Descriptio
 	}
 	if len(list) == 0 {
 		if failure == nil {
-			failure = registry.NotFoundError(name, nil, nil)
+			failure = s.notDescribed(name)
 		}
 		return nil, failure
 	}
@@ -69,6 +69,14 @@ func (s *Server) describeCluster(ctx context.Context, name string) ([]Descriptio
 	return slices.CompactFunc(list, func(a, b Description) bool {
 		return slices.Equal(a.Locs, b.Locs) && a.Signature == b.Signature
 	}), nil
+}
+
+// notDescribed returns the error for a function without a provider.
+func (s *Server) notDescribed(name string) error {
+	if !s.cluster.RestartingSince(name, "", nil).IsZero() {
+		return registry.RestartingError(name, nil)
+	}
+	return registry.NotFoundError(name, nil, nil)
 }
 
 // namedFirst moves descriptions with parameter names to the front. Calls with those keywords reach the providers that

@@ -30,6 +30,11 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 		if _, err := s.Client().With(mpreg.At("shard=2")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 			t.Errorf("with a loc that the worker never had: %v", err)
 		}
+		for _, err := range s.Client().CallAll(t.Context(), "f") {
+			if e := testkit.AsError(t, err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo {
+				t.Errorf("CallAll: %v", e)
+			}
+		}
 	}
 
 	var graph mpreg.Request
