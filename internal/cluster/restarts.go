@@ -44,16 +44,19 @@ func (t *restarts) learn(m *Member, absences []wire.Absence, whole bool) {
 }
 
 func (t *restarts) set(m *Member, a *wire.Absence) {
-	restart := &registry.Restart{Since: time.Now().Add(-absenceAge(a, m.routed)), Offers: make(map[string][][]string)}
-	for _, o := range a.Offers {
-		function := strings.Clone(o.Name)
-		restart.Offers[function] = append(restart.Offers[function], cloneStrings(o.Locs))
-	}
+	since := time.Now().Add(-absenceAge(a, m.routed))
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if known, ok := t.byNode[m.ID]; ok && known.sinceMS >= a.SinceMS { // no worker has exited since
-		restart.Since = known.Since
+		since = known.Since
 	}
+	restart := registry.NewRestart(since, func(yield func(string, []string) bool) {
+		for _, o := range a.Offers {
+			if !yield(strings.Clone(o.Name), cloneStrings(o.Locs)) {
+				return
+			}
+		}
+	})
 	if t.byNode == nil {
 		t.byNode = make(map[string]nodeRestart)
 	}

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"iter"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -11,6 +12,15 @@ import (
 type Restart struct {
 	Since  time.Time             // of the latest exit
 	Offers map[string][][]string // sets of locs by function
+}
+
+// NewRestart returns the restart of the given offers, as function and locs.
+func NewRestart(since time.Time, offers iter.Seq2[string, []string]) *Restart {
+	r := &Restart{Since: since, Offers: make(map[string][][]string)}
+	for function, locs := range offers {
+		r.Offers[function] = append(r.Offers[function], locs)
+	}
+	return r
 }
 
 // Restart returns the offers that are expected back, or nil if there are none.

@@ -26,6 +26,7 @@ const (
 	NodeLeft AbsenceCause = iota
 	NodeDied
 	WorkerExited
+	WorkerRestarting // lists the offers that a node expects back from its supervised workers; at most one, with the serial 0
 )
 
 // MaxAbsences limits the absences in a catalog.

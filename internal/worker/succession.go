@@ -107,16 +107,19 @@ func (p *Pool) publishRestart(tx *registry.Tx) {
 		tx.SetRestart(nil)
 		return
 	}
-	restart := &registry.Restart{Offers: make(map[string][][]string)}
+	var since time.Time
 	expected := make(map[string]*group)
 	for s := range p.restarting {
 		maps.Copy(expected, s.expected)
-		if s.exitedAt.After(restart.Since) {
-			restart.Since = s.exitedAt
+		if s.exitedAt.After(since) {
+			since = s.exitedAt
 		}
 	}
-	for _, g := range expected {
-		restart.Offers[g.name] = append(restart.Offers[g.name], g.locs)
-	}
-	tx.SetRestart(restart)
+	tx.SetRestart(registry.NewRestart(since, func(yield func(string, []string) bool) {
+		for _, g := range expected {
+			if !yield(g.name, g.locs) {
+				return
+			}
+		}
+	}))
 }
