@@ -30,9 +30,10 @@ type call struct {
 	left     bool
 	finished map[string]bool // the commands that an event reported as finished
 
-	took time.Duration // how long it took; 0 while it runs
-	err  *mpreg.Error
-	bad  []complaint // everything that was wrong with it
+	began time.Time
+	took  time.Duration // how long it took; 0 while it runs
+	err   *mpreg.Error
+	bad   []complaint // everything that was wrong with it
 }
 
 // options are the options of a call.
@@ -109,14 +110,14 @@ func (c *call) perform(ctx context.Context, grace time.Duration, send func(conte
 		w := &c.graph.commands[i].work
 		w.Traced, w.Header = c.options.traced, c.options.header
 	}
-	start := time.Now()
+	c.began = time.Now()
 	ctx, cancel := context.WithTimeout(ctx, c.timeout+grace)
 	defer cancel()
 	if c.cancel > 0 {
 		defer time.AfterFunc(c.cancel, cancel).Stop()
 	}
 	err := send(ctx)
-	c.took = time.Since(start)
+	c.took = time.Since(c.began)
 	if err != nil && !errors.As(err, &c.err) {
 		c.wrong(groundless, "the error is a %T: %v", err, err)
 	}

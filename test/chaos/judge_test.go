@@ -74,7 +74,8 @@ func (c *call) judge(end time.Duration) {
 			c.wrong(groundless, "no function failed like this")
 		}
 	case mpreg.Internal:
-		if !c.graph.panics() || c.err.Executed != mpreg.ExecutedYes || !strings.Contains(c.err.Message, "panic") {
+		panicked := c.graph.panics() && c.err.Executed == mpreg.ExecutedYes && strings.Contains(c.err.Message, "panic")
+		if !panicked && !c.blamed() { // audit checks the crashes
 			c.wrong(groundless, "no function panicked like this")
 		}
 	case wrongCode:
@@ -82,6 +83,11 @@ func (c *call) judge(end time.Duration) {
 	default:
 		c.wrong(groundless, "an error that has no reason")
 	}
+}
+
+// blamed reports whether the call failed as the likely cause of two crashes.
+func (c *call) blamed() bool {
+	return c.err != nil && c.err.Code == mpreg.Internal && c.err.Details["crashed_workers"] != nil
 }
 
 // ceased checks what still runs a moment after the call has ended. Only
@@ -100,6 +106,9 @@ func (c *call) ceased(l *ledger) {
 // audit compares the ledger with what the caller was told. It is called when
 // nothing runs any more.
 func (c *call) audit(l *ledger) (repeated int) {
+	if n := l.crashesBetween(c.began, c.began.Add(c.took)); c.blamed() && n < 2 {
+		c.wrong(groundless, "it is blamed for two crashes, but %d workers were killed while it ran", n)
+	}
 	for i := range c.graph.commands {
 		cmd := &c.graph.commands[i]
 		if cmd.function == nil {

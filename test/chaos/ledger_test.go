@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 )
 
 // ledger is where functions record that they run. It is safe for concurrent
@@ -15,10 +16,29 @@ type ledger struct {
 	running map[string]int      // how many executions of each command run now
 	file    io.Writer           // if not nil, starts are written there, a line for each, and not kept
 	keeper  *keeper             // retains what functions receive; may be nil
+	crashes []time.Time         // when workers were killed
 }
 
 func newLedger() *ledger {
 	return &ledger{started: make(map[string][]string), running: make(map[string]int)}
+}
+
+func (l *ledger) recordCrash() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.crashes = append(l.crashes, time.Now())
+}
+
+// crashesBetween counts the workers that were killed in a period.
+func (l *ledger) crashesBetween(from, to time.Time) (n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, at := range l.crashes {
+		if !at.Before(from) && !at.After(to) {
+			n++
+		}
+	}
+	return n
 }
 
 // begin records a start, and returns a function that records the end.

@@ -96,6 +96,7 @@ func (ws *workers) kill(node, which int) bool {
 	if w.stop == nil {
 		return false
 	}
+	ws.ledger.recordCrash()
 	w.stop()
 	w.stop = nil
 	return true
