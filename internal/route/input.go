@@ -32,6 +32,9 @@ func DeclaredInput(params []json.RawMessage, variadic bool) wire.OfferInput {
 			in |= wire.OfferInput(i+1) | wire.OfferInputBytes
 		case keywords[InputMark] == InputItems:
 			in |= wire.OfferInput(i + 1)
+			if items, _ := keywords["items"].(map[string]any); items["contentEncoding"] == "base64" {
+				in |= wire.OfferInputString << i
+			}
 		case keywords["type"] == "string":
 			in |= wire.OfferInputString << i
 		}
@@ -59,6 +62,8 @@ func (s Shape) WithInput(in wire.OfferInput) Shape {
 		switch {
 		case i == position && in&wire.OfferInputBytes != 0:
 			s.setKind(i, kindReader)
+		case i == position && in&(wire.OfferInputString<<i) != 0:
+			s.setKind(i, kindChunks)
 		case i == position:
 			s.setKind(i, kindInput)
 		case in&(wire.OfferInputString<<i) != 0:

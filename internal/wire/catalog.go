@@ -45,7 +45,7 @@ const (
 	OfferInputPosition OfferInput = 7      // the parameter's position plus 1
 	OfferInputBytes    OfferInput = 1 << 3 // it reads bytes
 	OfferInputOnly     OfferInput = 1 << 4 // the function has no other parameter
-	OfferInputString   OfferInput = 1 << 5 // shifted left by i: parameter i, of the first six, takes a string
+	OfferInputString   OfferInput = 1 << 5 // shifted left by i: parameter i, of the first six, takes a string or a stream of byte strings
 
 	offerInputBits = OfferInputString<<6 - 1
 )
