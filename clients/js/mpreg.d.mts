@@ -415,10 +415,11 @@ type StreamOf<Item> = AsyncIterable<Item> | Iterator<Item> | {
 type SendableBytes = ArrayBuffer | ArrayBufferView;
 /** A body is a union of lists, for positional arguments, and of objects, for keywords. */
 type ArgumentForms<Body, Placeholder, Upload, List = Extract<Body, unknown[]>, Named = Exclude<Body, unknown[]>> = Positional<List, Placeholder, Upload> | WithFields<List, Placeholder, Upload> | (Named extends object ? [Keywords<Sendable<Named, Placeholder> & object>] | [...Positional<Prefixes<List>, Placeholder, Upload>, Keywords<Sendable<Partial<Named>, Placeholder> & object>] : never);
-/** The document describes the parameter of an input stream as a list. */
+/** The document does not say which parameter takes an input stream. It is a list or, for a worker's bytes, a string. */
 type Positional<List, Placeholder, Upload> = Extract<{
-  [I in keyof List]: Sendable<List[I], Placeholder> | ([Extract<List[I], unknown[]>] extends [never] ? never : Upload);
+  [I in keyof List]: Sendable<List[I], Placeholder> | UploadFor<List[I], Upload>;
 }, unknown[]>;
+type UploadFor<Param, Upload> = Param extends unknown[] ? Upload : string extends Param ? (ArrayBuffer extends Upload ? Upload : never) : never;
 /** The fields of a last struct can be keywords, and it can be left out if they all can. */
 type WithFields<List, Placeholder, Upload> = List extends [...infer Rest, infer Last] ? Last extends unknown[] ? never : Last extends object ? [...Positional<Rest, Placeholder, Upload>, Keywords<Sendable<Last, Placeholder> & object>] | (Partial<Last> extends Last ? Positional<Rest, Placeholder, Upload> : never) : never : never;
 type Prefixes<List> = List extends [infer First, ...infer Rest] ? [First] | [First, ...Prefixes<Rest>] : never;

@@ -77,7 +77,8 @@ func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	testkit.Run(t, s)
 	const text, limit = `{"type":"string","title":"text"}`, `{"type":"integer","title":"limit","default":5}`
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"search","schema":{"params":[`+text+`,`+limit+`],"result":{"type":"boolean"},`+
-		`"keywords":{"type":"object","properties":{"text":`+text+`,"limit":`+limit+`},"additionalProperties":false}}},{"fun":"undeclared"}`)
+		`"keywords":{"type":"object","properties":{"text":`+text+`,"limit":`+limit+`},"additionalProperties":false}}},{"fun":"undeclared"},`+
+		`{"fun":"size","input":{"position":0,"bytes":true},"schema":{"params":[{"type":"string","contentEncoding":"base64"}]}}`)
 	web := httptest.NewServer(http.StripPrefix("/rpc", s.HTTP()))
 	t.Cleanup(web.Close)
 	_, document := send(t, web.Client(), http.MethodGet, web.URL+"/rpc/openapi.json", "")

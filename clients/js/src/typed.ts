@@ -57,11 +57,13 @@ type ArgumentForms<Body, Placeholder, Upload, List = Extract<Body, unknown[]>, N
       | [...Positional<Prefixes<List>, Placeholder, Upload>, Keywords<Sendable<Partial<Named>, Placeholder> & object>]
     : never);
 
-/** The document describes the parameter of an input stream as a list. */
+/** The document does not say which parameter takes an input stream. It is a list or, for a worker's bytes, a string. */
 type Positional<List, Placeholder, Upload> = Extract<
-  { [I in keyof List]: Sendable<List[I], Placeholder> | ([Extract<List[I], unknown[]>] extends [never] ? never : Upload) },
+  { [I in keyof List]: Sendable<List[I], Placeholder> | UploadFor<List[I], Upload> },
   unknown[]
 >;
+
+type UploadFor<Param, Upload> = Param extends unknown[] ? Upload : string extends Param ? (ArrayBuffer extends Upload ? Upload : never) : never;
 
 /** The fields of a last struct can be keywords, and it can be left out if they all can. */
 type WithFields<List, Placeholder, Upload> = List extends [...infer Rest, infer Last]

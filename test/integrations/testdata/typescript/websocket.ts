@@ -37,6 +37,8 @@ export async function accepted(numbers: AsyncIterable<number>, body: ReadableStr
   await cluster.call("sum", [1, 2].values());
   await cluster.call("sum", [1, 2]);
   await cluster.call("store", "f", body);
+  await cluster.call("size", body);
+  await cluster.call("size", new Blob([]));
   await cluster.call("search", "go");
   await cluster.call("search", "go", 3);
   await cluster.call("search", "go", new Keywords({ limit: 3 }));
@@ -64,6 +66,8 @@ export async function rejected(words: AsyncIterable<string>) {
   await cluster.call("search");
   // @ts-expect-error There is one argument too many.
   await cluster.call("add", 1, 2, 3);
+  // @ts-expect-error The function has no parameters.
+  await cluster.call("ping", 1);
   // @ts-expect-error A required field is missing.
   await cluster.call("place", { note: "no id" });
   // @ts-expect-error A field is misspelled.
