@@ -1756,7 +1756,7 @@ const endOfItems = { done: true, value: undefined };
 
 /**
  * Reads a program's iterator, stream or Blob. Unlike a for-await loop, it can close one that is waiting for its
- * next item. Nothing is read before the first call of next.
+ * next item. Nothing is read before the first call of next or hold.
  */
 class Source {
   /** Whether the items are chunks of bytes, whose boundaries mean nothing. It is known after the first read. */
@@ -1764,6 +1764,7 @@ class Source {
   #stream;
   #iterator;
   #exhausted = false;
+  #readAhead;
   #reading;
   #closed;
 
@@ -1778,12 +1779,25 @@ class Source {
     return this.#iterator !== undefined;
   }
 
+  /** Makes a push source keep its data for next. The source's own flow control limits how much that is. */
+  hold() {
+    const stream = this.#stream;
+    if (isNodeStream(stream) && "readableFlowing" in stream) {
+      stream.on("readable", () => { }); // unlike pause, this outlasts the resume that follows a child process's exit
+    }
+    else {
+      this.#readAhead = this.#read(); // an iterator may subscribe only when it is first read
+      this.#readAhead.catch(() => { }); // next reports it
+    }
+  }
+
   /** Reads the next item. After close it reports the end, which the caller must not take for a clean one. */
   next() {
     if (this.#closed)
       return Promise.resolve(endOfItems);
     const reading = (this.#reading = new Deferred());
-    this.#read().then(reading.resolve, reading.reject);
+    (this.#readAhead ?? this.#read()).then(reading.resolve, reading.reject);
+    this.#readAhead = undefined;
     return reading.promise;
   }
 
@@ -1831,6 +1845,19 @@ class Source {
   }
 }
 
+/** Reports whether a stream is an event emitter, which may emit its data whether or not anyone reads it. */
+function isPushSource(stream) {
+  return typeof stream.on === "function";
+}
+
+/** Reports whether a push source has ended or has emitted data. A program may take a header with read, though. */
+function hasLostData(stream) {
+  if (stream.input && !isNodeStream(stream))
+    return Boolean(stream.closed) || hasLostData(stream.input);
+  const emits = Boolean(stream.readableFlowing) || Boolean(stream.listenerCount?.("data"));
+  return Boolean(stream.readableEnded) || (emits && Boolean(stream.readableDidRead));
+}
+
 function isNodeStream(stream) {
   const { pipe, on, destroy } = stream;
   return typeof pipe === "function" && typeof on === "function" && typeof destroy === "function";
@@ -1873,7 +1900,18 @@ function isInput(value) {
   return isStream(value) || isBlob(value);
 }
 
-/** The caller's side of an input stream. It reads nothing until the function does, so until then it survives retries. */
+const heldSources = new WeakMap();
+
+/** Keeps a push source from losing data until its call starts. If it is too late for that, the call fails. */
+function holdInput(stream) {
+  if (!stream || !isPushSource(stream) || heldSources.has(stream) || hasLostData(stream))
+    return;
+  const source = new Source(stream);
+  source.hold();
+  heldSources.set(stream, source);
+}
+
+/** The caller's side of an input stream. It sends nothing until the function reads, so until then it survives retries. */
 class Upload {
   #stream;
   #source;
@@ -1884,10 +1922,15 @@ class Upload {
   constructor(stream) {
     if (spentStreams.has(stream))
       throw notExecuted(codes.invalidArgument, "the input stream was used by an earlier call; create a new one");
-    if ("next" in stream || "getReader" in stream || "pipe" in stream)
+    holdInput(stream);
+    const held = heldSources.get(stream);
+    if (!held && isPushSource(stream)) {
+      throw notExecuted(codes.invalidArgument, "the input stream has already ended or emitted data; pass it to the call as soon as it is created");
+    }
+    if (held || "next" in stream || "getReader" in stream || "pipe" in stream)
       spentStreams.add(stream);
     this.#stream = stream;
-    this.#source = new Source(stream);
+    this.#source = held ?? new Source(stream);
   }
 
   /** Whether the function has asked for input, which proves that it runs. */
@@ -2867,6 +2910,7 @@ class Request {
   stream() {
     const cluster = unwrap(this).#cluster;
     const message = this.message();
+    holdInput(message[inputStream]);
     return streamItems(unwrap(cluster).connection, () => message, cluster.settings);
   }
 
@@ -5089,6 +5133,13 @@ class Cluster {
       request.add(fun, ...args);
       return request.message();
     };
+    try {
+      if (args.some((arg) => isInput(arg) && isPushSource(arg)))
+        holdInput(message()[inputStream]);
+    }
+    catch {
+      // The first call of next reports an argument that cannot be sent.
+    }
     return streamItems(unwrap(this).connection, message, this.settings);
   }
 

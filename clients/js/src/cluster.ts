@@ -5,11 +5,13 @@ import { callOptionTypes, checkCodec, checkOptions } from "./options.js";
 import { customInspect, maskValues } from "./printing.js";
 import { allowProxies, pinFields, unwrap } from "./proxies.js";
 import { Request, withRouting } from "./request.js";
+import { isPushSource } from "./source.js";
 import { streamItems } from "./stream.js";
+import { holdInput, inputStream, isInput } from "./upload.js";
 import { clientMark } from "./values.js";
 import { Worker } from "./worker.js";
 import type { URLs } from "./config.js";
-import type { Settings } from "./exchange.js";
+import type { Outgoing, Settings } from "./exchange.js";
 import type { CallOptions, ClusterOptions } from "./options.js";
 import type { Untyped, WireRequest } from "./protocol.js";
 import type { ArgumentsOf, FunctionName, ItemOf, ResultOf } from "./typed.js";
@@ -70,11 +72,16 @@ export class Cluster<Paths = Untyped> {
     fun: Name,
     ...args: ArgumentsOf<Paths, Name>
   ): AsyncGenerator<ItemOf<Paths, Name, T>, void> {
-    const message = () => {
+    const message = (): Outgoing => {
       const request: Request = this.request();
       request.add(fun, ...args);
       return request.message();
     };
+    try {
+      if ((args as unknown[]).some((arg) => isInput(arg) && isPushSource(arg))) holdInput(message()[inputStream]);
+    } catch {
+      // The first call of next reports an argument that cannot be sent.
+    }
     return streamItems(unwrap(this).connection, message, this.settings) as AsyncGenerator<ItemOf<Paths, Name, T>, void>;
   }
 

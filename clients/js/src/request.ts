@@ -3,7 +3,7 @@ import { Exchange } from "./exchange.js";
 import { checkOptions } from "./options.js";
 import { allowProxies, unwrap } from "./proxies.js";
 import { streamItems } from "./stream.js";
-import { inputStream, isInput } from "./upload.js";
+import { holdInput, inputStream, isInput } from "./upload.js";
 import { normalize, pointerTo, setOwn, unsendable } from "./values.js";
 import type { Cluster } from "./cluster.js";
 import type { Outgoing } from "./exchange.js";
@@ -216,7 +216,8 @@ export class Request<Paths = Untyped> {
   /** Runs the request, and yields the items of the one command whose result no other command uses. */
   stream<T = Untyped>(): AsyncGenerator<T, void> {
     const cluster = unwrap(this).#cluster;
-    const message = this.message();
+    const message: Outgoing = this.message();
+    holdInput(message[inputStream]);
     return streamItems(unwrap(cluster).connection, () => message, cluster.settings) as AsyncGenerator<T, void>;
   }
 

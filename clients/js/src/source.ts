@@ -6,15 +6,25 @@ type AnyIterator = Iterator<unknown, unknown> | AsyncIterator<unknown, unknown>;
 
 interface NodeStream {
   readableObjectMode?: boolean;
-  on(event: "error", listener: () => void): unknown;
+  on(event: "error" | "readable", listener: () => void): unknown;
   destroy(): unknown;
+}
+
+/** What a Node.js stream or a readline interface tells about its past. Other emitters have none of it. */
+interface Emitter {
+  readableEnded?: boolean;
+  readableDidRead?: boolean;
+  readableFlowing?: boolean | null;
+  listenerCount?(event: "data"): number;
+  input?: Emitter;
+  closed?: boolean;
 }
 
 const endOfItems: IteratorResult<unknown, unknown> = { done: true, value: undefined };
 
 /**
  * Reads a program's iterator, stream or Blob. Unlike a for-await loop, it can close one that is waiting for its
- * next item. Nothing is read before the first call of next.
+ * next item. Nothing is read before the first call of next or hold.
  */
 export class Source {
   /** Whether the items are chunks of bytes, whose boundaries mean nothing. It is known after the first read. */
@@ -22,6 +32,7 @@ export class Source {
   readonly #stream: Stream | Blob;
   #iterator?: AnyIterator;
   #exhausted = false;
+  #readAhead?: Promise<IteratorResult<unknown, unknown>>;
   #reading?: Deferred<IteratorResult<unknown, unknown>>;
   #closed?: Promise<void>;
 
@@ -35,11 +46,23 @@ export class Source {
     return this.#iterator !== undefined;
   }
 
+  /** Makes a push source keep its data for next. The source's own flow control limits how much that is. */
+  hold(): void {
+    const stream = this.#stream;
+    if (isNodeStream(stream) && "readableFlowing" in stream) {
+      stream.on("readable", () => {}); // unlike pause, this outlasts the resume that follows a child process's exit
+    } else {
+      this.#readAhead = this.#read(); // an iterator may subscribe only when it is first read
+      this.#readAhead.catch(() => {}); // next reports it
+    }
+  }
+
   /** Reads the next item. After close it reports the end, which the caller must not take for a clean one. */
   next(): Promise<IteratorResult<unknown, unknown>> {
     if (this.#closed) return Promise.resolve(endOfItems);
     const reading = (this.#reading = new Deferred());
-    this.#read().then(reading.resolve, reading.reject);
+    (this.#readAhead ?? this.#read()).then(reading.resolve, reading.reject);
+    this.#readAhead = undefined;
     return reading.promise;
   }
 
@@ -79,6 +102,18 @@ export class Source {
     else if ("getReader" in stream) await stream.cancel();
     else if ("next" in stream) await (stream as unknown as AnyIterator).return?.();
   }
+}
+
+/** Reports whether a stream is an event emitter, which may emit its data whether or not anyone reads it. */
+export function isPushSource(stream: object): boolean {
+  return typeof (stream as Record<string, unknown>).on === "function";
+}
+
+/** Reports whether a push source has ended or has emitted data. A program may take a header with read, though. */
+export function hasLostData(stream: Emitter): boolean {
+  if (stream.input && !isNodeStream(stream)) return Boolean(stream.closed) || hasLostData(stream.input);
+  const emits = Boolean(stream.readableFlowing) || Boolean(stream.listenerCount?.("data"));
+  return Boolean(stream.readableEnded) || (emits && Boolean(stream.readableDidRead));
 }
 
 function isNodeStream(stream: object): stream is NodeStream {

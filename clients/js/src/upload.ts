@@ -2,7 +2,7 @@ import { codes, messageOf, MpregError, notExecuted } from "./errors.js";
 import { encodeMessage } from "./messages.js";
 import { inputOverhead } from "./protocol.js";
 import { ItemSender } from "./sender.js";
-import { Source } from "./source.js";
+import { hasLostData, isPushSource, Source } from "./source.js";
 import { bytesOf, isBlob, isStream, typeName } from "./values.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Link } from "./link.js";
@@ -24,7 +24,17 @@ export function isInput(value: unknown): value is Stream | Blob {
   return isStream(value) || isBlob(value);
 }
 
-/** The caller's side of an input stream. It reads nothing until the function does, so until then it survives retries. */
+const heldSources = new WeakMap<object, Source>();
+
+/** Keeps a push source from losing data until its call starts. If it is too late for that, the call fails. */
+export function holdInput(stream: Stream | Blob | undefined): void {
+  if (!stream || !isPushSource(stream) || heldSources.has(stream) || hasLostData(stream as object)) return;
+  const source = new Source(stream);
+  source.hold();
+  heldSources.set(stream, source);
+}
+
+/** The caller's side of an input stream. It sends nothing until the function reads, so until then it survives retries. */
 export class Upload {
   readonly #stream: Stream | Blob;
   readonly #source: Source;
@@ -34,9 +44,14 @@ export class Upload {
 
   constructor(stream: Stream | Blob) {
     if (spentStreams.has(stream)) throw notExecuted(codes.invalidArgument, "the input stream was used by an earlier call; create a new one");
-    if ("next" in stream || "getReader" in stream || "pipe" in stream) spentStreams.add(stream);
+    holdInput(stream);
+    const held = heldSources.get(stream);
+    if (!held && isPushSource(stream)) {
+      throw notExecuted(codes.invalidArgument, "the input stream has already ended or emitted data; pass it to the call as soon as it is created");
+    }
+    if (held || "next" in stream || "getReader" in stream || "pipe" in stream) spentStreams.add(stream);
     this.#stream = stream;
-    this.#source = new Source(stream);
+    this.#source = held ?? new Source(stream);
   }
 
   /** Whether the function has asked for input, which proves that it runs. */

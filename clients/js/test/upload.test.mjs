@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createReadStream } from "node:fs";
+import { createInterface } from "node:readline";
 import { PassThrough, Readable } from "node:stream";
 import { Keywords } from "../mpreg.mjs";
 import { connected, failure, fakeNode, gate, load, outcome, test, twoNodes } from "./support.mjs";
@@ -118,6 +119,40 @@ test("idle streams are closed when the call ends, whether or not they were read"
   }
   await peer.sync();
   assert.deepEqual([peer.values, cluster.logged.values], [[], []]);
+});
+
+test("a source that has ended or emitted data is rejected", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const ended = Readable.from([]).resume();
+  await once(ended, "end");
+  const [flowing, paused, lines] = [new PassThrough().resume(), new PassThrough().on("data", () => {}), new PassThrough()];
+  const closed = createInterface({ input: new PassThrough() });
+  closed.close();
+  const sources = [ended, flowing, paused, createInterface({ input: lines }), closed];
+  await Promise.all([flowing, paused, lines].map((stream) => new Promise((resolve) => stream.once("data", resolve).write("lost\n"))));
+  paused.pause();
+  for (const source of sources) {
+    const error = await failure(cluster.call("f", source));
+    assert.deepEqual([error.code, error.executed, /already ended or emitted/.test(error.message)], [1006, "no", true]);
+  }
+
+  const afterHeader = new PassThrough({ objectMode: true });
+  afterHeader.write("header");
+  afterHeader.end("body").read();
+  assert.deepEqual((await Promise.all([cluster.call("f", afterHeader), echoInput(peer)]))[0], ["body"]);
+});
+
+test("a flowing source waits for the function, and stays unread if another argument cannot be sent", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const source = Readable.from(Array(1000).keys());
+  assert.deepEqual(await outcome(cluster.stream("f", source, Symbol()).next()), [1006, "no"]);
+  assert.equal(source.readableFlowing, null);
+  let progress = 0;
+  const call = cluster.call("f", source.on("data", () => progress++));
+  await peer.sync();
+  assert.deepEqual([progress, source.readableLength <= source.readableHighWaterMark], [0, true]);
+  const [items] = await Promise.all([call, echoInput(peer)]);
+  assert.deepEqual([items, progress], [[...Array(1000).keys()], 1000]);
 });
 
 test("a generator can be passed again only if it was not read", async (t) => {
