@@ -1046,6 +1046,16 @@ function replaceAt(message, pointer, value) {
 /** The process, or undefined in a browser, where a bundler may define a process without versions. */
 const nodeProcess = globalThis.process?.versions?.node ? globalThis.process : undefined;
 
+/** Returns a copy of the environment, or undefined if Deno does not allow reading it. */
+function readEnvironment() {
+  try {
+    return { ...nodeProcess?.env };
+  }
+  catch {
+    return undefined;
+  }
+}
+
 /** Loads a module at run time. Bundlers must not follow this import, because browsers lack these modules. */
 async function load(name) {
   return (await import(/* webpackIgnore: true */ /* @vite-ignore */ name));
@@ -2973,6 +2983,40 @@ function withRouting(request, { key, prefer }) {
   return { ...request, cmds, refs: "strict" };
 }
 
+// src/bun.ts
+
+// Bun copies .env into process.env before the program starts. By its rules, a reference to an unset variable is
+// empty, also in single quotes, and a line with an unterminated quote is valid.
+
+const bunReference = /\\\$|\$(?!$)\{?(\w*)(?::-([^}\\]*))?\}?/g;
+
+/**
+ * Returns the variables that Bun took from a .env file: those that the process did not inherit, and whose value is
+ * the one that Bun makes of their line. Any other value comes from the program or from another file.
+ */
+async function loadedByBun(file, environment) {
+  if (!nodeProcess?.versions.bun)
+    return [];
+  const { parseEnv } = await load("node:util");
+  const lines = Object.entries(parseEnv(new TextDecoder().decode(file)));
+  const inherited = await inheritedNames();
+  const resolve = (_, name, fallback = "") => (name === undefined ? "$" : (environment[name] ?? fallback));
+  return lines
+    .filter(([name, text]) => !inherited.includes(name) && text?.replace(bunReference, resolve) === environment[name])
+    .map(([name]) => name);
+}
+
+/** Returns the variables that the process was started with. Only Linux keeps them. */
+async function inheritedNames() {
+  const { readFileSync } = await load("node:fs");
+  try {
+    return readFileSync("/proc/self/environ", "utf8").split("\0").map((entry) => entry.replace(/=[^]*/, ""));
+  }
+  catch {
+    return [];
+  }
+}
+
 // These keep a small file from using unbounded time or memory.
 const maxDotenvValue = 1 << 20;
 const maxReferenceDepth = 16;
@@ -3288,7 +3332,7 @@ class Config {
   log;
   #urls;
   #options;
-  #environment = { ...nodeProcess?.env };
+  #environment = readEnvironment();
 
   constructor(urls, options) {
     checkOptions("Cluster", options, clusterOptionTypes);
@@ -3324,10 +3368,13 @@ class Config {
     const explicitToken = tokenSource(token, tokenFile);
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
     if (this.#urls)
-      return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
+      return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment?.MPREG_CLUSTER_ID };
+    if (!this.#environment)
+      throw new Error("cannot read MPREG_URL from the environment; pass a URL, or run Deno with --allow-env");
 
-    const file = await this.#dotenv();
-    const variable = (name) => (this.#environment[name] ?? fileVariable(file, name))?.trim();
+    const environment = { ...this.#environment };
+    const file = await this.#dotenv(environment);
+    const variable = (name) => (environment[name] ?? fileVariable(file, name))?.trim();
     const get = (name) => variable(name)?.replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
     const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
     const files = () => ({ ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") });
@@ -3339,19 +3386,26 @@ class Config {
     };
   }
 
-  // A supervised worker gets all its settings from its node. The .env file has the node's own.
-  async #dotenv() {
-    if (!nodeProcess || this.#environment.MPREG_SUPERVISED)
+  /** Reads .env, and unsets the variables of environment that are only Bun's reading of it. */
+  async #dotenv(environment) {
+    // A supervised worker gets all its settings from its node. The .env file has the node's own.
+    if (!nodeProcess || environment.MPREG_SUPERVISED)
       return undefined;
     try {
-      return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
+      const bytes = (await load("node:fs")).readFileSync(".env");
+      const file = parseDotenv(bytes, environment);
+      for (const name of await loadedByBun(bytes, environment)) {
+        if (file.values.has(name) || file.errors.has(name))
+          environment[name] = undefined;
+      }
+      return file;
     }
     catch (error) {
       const { code } = error;
       if (code === "ENOENT" || code === "EISDIR")
         return undefined;
       // The file may name another node than the default.
-      if (this.#environment.MPREG_URL === undefined)
+      if (environment.MPREG_URL === undefined)
         throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
       this.log(`ignoring .env: ${messageOf(error)}`);
       return undefined;
@@ -4157,7 +4211,7 @@ function watchProcess(workers) {
 }
 
 function watch(process, workers) {
-  const supervised = Boolean(process.env.MPREG_SUPERVISED); // the node closes the standard input when it ends
+  const supervised = Boolean(readEnvironment()?.MPREG_SUPERVISED); // the node closes the standard input when it ends
   if (watched.size === 0) {
     process.prependOnceListener("SIGTERM", onTerminate);
     if (supervised)

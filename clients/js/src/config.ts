@@ -1,7 +1,8 @@
+import { loadedByBun } from "./bun.js";
 import { decodeTextFile, parseDotenv } from "./dotenv.js";
 import { messageOf } from "./errors.js";
 import { checkOptions, clusterOptionTypes, tlsOptionTypes } from "./options.js";
-import { load, nodeProcess } from "./platform.js";
+import { load, nodeProcess, readEnvironment } from "./platform.js";
 import type { CborLibrary } from "./cbor.js";
 import type { TokenSource } from "./credentials.js";
 import type { Dotenv } from "./dotenv.js";
@@ -26,7 +27,7 @@ export class Config {
   readonly log: Log;
   readonly #urls?: string[];
   readonly #options: ClusterOptions;
-  readonly #environment: Variables = { ...nodeProcess?.env };
+  readonly #environment = readEnvironment();
 
   constructor(urls: URLs | undefined, options: ClusterOptions) {
     checkOptions("Cluster", options, clusterOptionTypes);
@@ -56,10 +57,12 @@ export class Config {
     const { token, tokenFile, tls } = this.#options;
     const explicitToken = tokenSource(token, tokenFile);
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
-    if (this.#urls) return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment.MPREG_CLUSTER_ID };
+    if (this.#urls) return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment?.MPREG_CLUSTER_ID };
+    if (!this.#environment) throw new Error("cannot read MPREG_URL from the environment; pass a URL, or run Deno with --allow-env");
 
-    const file = await this.#dotenv();
-    const variable = (name: string) => (this.#environment[name] ?? fileVariable(file, name))?.trim();
+    const environment = { ...this.#environment };
+    const file = await this.#dotenv(environment);
+    const variable = (name: string) => (environment[name] ?? fileVariable(file, name))?.trim();
     const get = (name: string) => variable(name)?.replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
     const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
     const files = () => ({ ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") });
@@ -71,16 +74,22 @@ export class Config {
     };
   }
 
-  // A supervised worker gets all its settings from its node. The .env file has the node's own.
-  async #dotenv(): Promise<Dotenv | undefined> {
-    if (!nodeProcess || this.#environment.MPREG_SUPERVISED) return undefined;
+  /** Reads .env, and unsets the variables of environment that are only Bun's reading of it. */
+  async #dotenv(environment: Variables): Promise<Dotenv | undefined> {
+    // A supervised worker gets all its settings from its node. The .env file has the node's own.
+    if (!nodeProcess || environment.MPREG_SUPERVISED) return undefined;
     try {
-      return parseDotenv((await load("node:fs")).readFileSync(".env"), this.#environment);
+      const bytes = (await load("node:fs")).readFileSync(".env");
+      const file = parseDotenv(bytes, environment);
+      for (const name of await loadedByBun(bytes, environment)) {
+        if (file.values.has(name) || file.errors.has(name)) environment[name] = undefined;
+      }
+      return file;
     } catch (error) {
       const { code } = error as { code?: string };
       if (code === "ENOENT" || code === "EISDIR") return undefined;
       // The file may name another node than the default.
-      if (this.#environment.MPREG_URL === undefined) throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
+      if (environment.MPREG_URL === undefined) throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
       this.log(`ignoring .env: ${messageOf(error)}`);
       return undefined;
     }

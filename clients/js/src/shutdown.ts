@@ -1,6 +1,6 @@
 // Stops a process's workers gracefully on SIGTERM, and when the node that supervises the process ends.
 
-import { nodeProcess } from "./platform.js";
+import { nodeProcess, readEnvironment } from "./platform.js";
 import type { Cancel } from "./events.js";
 
 /** The workers of one connection. */
@@ -22,7 +22,7 @@ export function watchProcess(workers: Stoppable): Cancel {
 }
 
 function watch(process: NodeJS.Process, workers: Stoppable): Cancel {
-  const supervised = Boolean(process.env.MPREG_SUPERVISED); // the node closes the standard input when it ends
+  const supervised = Boolean(readEnvironment()?.MPREG_SUPERVISED); // the node closes the standard input when it ends
   if (watched.size === 0) {
     process.prependOnceListener("SIGTERM", onTerminate);
     if (supervised) process.stdin.on("end", onSupervisorGone).resume();
