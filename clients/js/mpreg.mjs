@@ -525,7 +525,7 @@ function isBuiltIn(object, type) {
   return typeof Class === "function" && object instanceof Class && type !== "EventTarget"; // which is only a base class
 }
 
-/** Reports whether an object without properties of its own has data all the same: items, or inherited properties. */
+/** Reports whether an object without properties of its own has data all the same: items, or private or inherited fields. */
 function hasHiddenContents(object) {
   if (Symbol.iterator in object || Symbol.asyncIterator in object)
     return true;
@@ -534,8 +534,17 @@ function hasHiddenContents(object) {
     const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
     if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function")))
       return true;
+    if (declaresPrivateField(parent.constructor))
+      return true;
   }
   return false;
+}
+
+const privateField = /^class\b[^]*[{};\n]\s*#[\p{ID_Start}$_][\p{ID_Continue}$]*\s*[=;}\n]/u;
+
+/** Only the source text of a class shows its private fields. */
+function declaresPrivateField(Class) {
+  return typeof Class === "function" && privateField.test(Function.prototype.toString.call(Class));
 }
 
 /** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */
@@ -941,12 +950,17 @@ function endOfString(text, start) {
 }
 
 const headerBytes = 5;
+const valueFields = ["answer", "item"];
 const nonASCII = /[\u0080-\uffff]/;
 
 /** Encodes a message, with attachments if a library is given. It throws for a value that cannot be sent. */
 function encodeMessage(original, library) {
   if (isPlain(original))
     return JSON.stringify(original);
+  for (const field of valueFields) {
+    if (typeof original[field] === "function")
+      throw unsendable("a function", [field]); // normalize would omit it as a method
+  }
   const message = normalize(original, []);
   if (!library)
     return writeJSON(message);
@@ -987,8 +1001,8 @@ function payloadSize(data) {
 
 /** Visits the positions of an outgoing message that can hold an attachment. */
 function forEachValue(message, visit) {
-  visit(message, "answer", []);
-  visit(message, "item", []);
+  for (const field of valueFields)
+    visit(message, field, []);
   for (const [i, command] of (message.cmds ?? []).entries()) {
     for (const field of ["args", "kwargs"]) {
       const values = (command[field] ?? {});
@@ -4656,8 +4670,14 @@ function hasHiddenContents(object) {
     const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
     if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function")))
       return true;
+    if (declaresPrivateField(parent.constructor))
+      return true;
   }
   return false;
+}
+const privateField = /^class\\b[^]*[{};\\n]\\s*#[\\p{ID_Start}$_][\\p{ID_Continue}$]*\\s*[=;}\\n]/u;
+function declaresPrivateField(Class) {
+  return typeof Class === "function" && privateField.test(Function.prototype.toString.call(Class));
 }
 function applyToJSON(value, path) {
   if (typeof value !== "object" && typeof value !== "bigint")

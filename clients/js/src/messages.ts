@@ -4,7 +4,7 @@
 import { cborDecoder, encodeCbor, needsCbor } from "./cbor.js";
 import { messageOf } from "./errors.js";
 import { parseJSON, writeJSON } from "./json.js";
-import { isPlain, normalize, pointerTo, setOwn } from "./values.js";
+import { isPlain, normalize, pointerTo, setOwn, unsendable } from "./values.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Fields, Incoming, WireCommand } from "./protocol.js";
 import type { Path } from "./values.js";
@@ -12,11 +12,15 @@ import type { Path } from "./values.js";
 export type Encoded = string | Uint8Array;
 
 const headerBytes = 5;
+const valueFields = ["answer", "item"];
 const nonASCII = /[\u0080-\uffff]/;
 
 /** Encodes a message, with attachments if a library is given. It throws for a value that cannot be sent. */
 export function encodeMessage(original: Fields, library?: CborLibrary): Encoded {
   if (isPlain(original)) return JSON.stringify(original);
+  for (const field of valueFields) {
+    if (typeof original[field] === "function") throw unsendable("a function", [field]); // normalize would omit it as a method
+  }
   const message = normalize(original, []) as Fields;
   if (!library) return writeJSON(message);
 
@@ -52,8 +56,7 @@ export function payloadSize(data: Encoded | ArrayBuffer): number {
 
 /** Visits the positions of an outgoing message that can hold an attachment. */
 function forEachValue(message: Fields, visit: (parent: Fields, key: string, path: Path) => void): void {
-  visit(message, "answer", []);
-  visit(message, "item", []);
+  for (const field of valueFields) visit(message, field, []);
   for (const [i, command] of ((message.cmds ?? []) as WireCommand[]).entries()) {
     for (const field of ["args", "kwargs"] as const) {
       const values = (command[field] ?? {}) as Fields;

@@ -117,15 +117,23 @@ function isBuiltIn(object: object, type: string): boolean {
   return typeof Class === "function" && object instanceof Class && type !== "EventTarget"; // which is only a base class
 }
 
-/** Reports whether an object without properties of its own has data all the same: items, or inherited properties. */
+/** Reports whether an object without properties of its own has data all the same: items, or private or inherited fields. */
 function hasHiddenContents(object: object): boolean {
   if (Symbol.iterator in object || Symbol.asyncIterator in object) return true;
   // The last prototype is that of all objects in some realm.
   for (let parent = Object.getPrototypeOf(object) as object | null; parent && Object.getPrototypeOf(parent); parent = Object.getPrototypeOf(parent) as object) {
     const properties = Object.values(Object.getOwnPropertyDescriptors(parent));
     if (properties.some((property) => "get" in property || (property.enumerable && typeof property.value !== "function"))) return true;
+    if (declaresPrivateField(parent.constructor)) return true;
   }
   return false;
+}
+
+const privateField = /^class\b[^]*[{};\n]\s*#[\p{ID_Start}$_][\p{ID_Continue}$]*\s*[=;}\n]/u;
+
+/** Only the source text of a class shows its private fields. */
+function declaresPrivateField(Class: unknown): boolean {
+  return typeof Class === "function" && privateField.test(Function.prototype.toString.call(Class));
 }
 
 /** Calls toJSON once, as JSON.stringify does. The built-in ones of Date and Buffer would only lose the type. */

@@ -55,7 +55,7 @@ test("an object whose properties are not its contents is rejected at any depth",
     ...[new File(["a"], "a"), new Response("a"), new Headers({ a: "b" }), Promise.resolve(), /x/, new WeakMap(), [1].values(), new ReadableStream()].map(labeled),
     runInNewContext("Object.assign(/x/, { label: 1 })"), Readable.from([1]), { then() {} }, { *[Symbol.iterator]() { yield 1; } },
     new (class { #id = 1; get id() { return this.#id; } })(), Object.create({ inherited: 1 }), new Proxy(new Uint8Array(1), {}),
-    new Map([[new URL("ws://a/"), 1], ["ws://a/", 2]]),
+    new Map([[new URL("ws://a/"), 1], ["ws://a/", 2]]), new (class extends (class { #id = 1; read() { return this.#id; } }) {})(),
   ];
   const { cluster, call } = await serving(t, { result: (i) => ({ a: [values[i]] }), *item(i) { yield { a: [values[i]] }; } });
   for (const [i, value] of values.entries()) {
@@ -63,6 +63,22 @@ test("an object whose properties are not its contents is rejected at any depth",
     assert.equal((await call("result", { args: [i] })).error?.code, 1002, `result ${i}`);
     assert.equal((await call("item", { args: [i], stream: true })).error?.code, 1002, `item ${i}`);
   }
+});
+
+test("a function is rejected as a result and as an item", async (t) => {
+  const { call } = await serving(t, { result: () => () => {}, *item() { yield () => {}; } });
+  assert.equal((await call("result")).error?.code, 1002);
+  assert.equal((await call("item", { stream: true })).error?.code, 1002);
+});
+
+test("a class without private fields of its instances may be empty", async (t) => {
+  class Empty {
+    static #color = "color: #fff;";
+    #read() { return Empty.#color; }
+    style() { return this.#read(); }
+  }
+  const { call } = await serving(t, { f: () => new Empty() });
+  assert.deepEqual((await call("f")).answer, {});
 });
 
 test("a program's own classes are sent as their properties, whatever their names", async (t) => {

@@ -88,6 +88,7 @@ test("a source that fails cancels the call instead of ending its input", async (
   for (const [source, items, code, check] of [
     [missing, 0, 1008, (error) => error.cause.code === "ENOENT"],
     [(function* () { yield 1; throw new RangeError(); })(), 1, 1008, (error) => error.cause instanceof RangeError],
+    [[1, () => {}].values(), 1, 1006, (error) => error.details.item === 1],
     [[1, { deep: [Symbol()] }].values(), 1, 1006, (error) => error.details.item === 1],
   ]) {
     const call = failure(cluster.call("f", source));
