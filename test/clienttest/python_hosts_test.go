@@ -47,7 +47,25 @@ func TestPythonUnderGunicorn(t *testing.T) {
 				})
 			}
 			group.Wait()
+			checkCutOffUpload(t, url)
 		})
+	}
+}
+
+// checkCutOffUpload sends a body that lacks its last bytes, which gunicorn reports as a clean end.
+func checkCutOffUpload(t *testing.T, url string) {
+	t.Helper()
+	address, err := net.ResolveTCPAddr("tcp", strings.TrimPrefix(url, "http://"))
+	testkit.Must(t, err)
+	conn, err := net.DialTCP("tcp", nil, address)
+	testkit.Must(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "PUT /upload HTTP/1.0\r\nContent-Length: 100002\r\n\r\n"+strings.Repeat("x", 100_000))
+	testkit.Must(t, err)
+	testkit.Must(t, conn.CloseWrite())
+	response, err := io.ReadAll(conn)
+	if want := "the body ended 2 bytes before its Content-Length"; !strings.Contains(string(response), want) {
+		t.Errorf("got %q (%v), want %q", response, err, want)
 	}
 }
 

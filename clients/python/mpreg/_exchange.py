@@ -189,8 +189,11 @@ class Exchange:
             delay = self._deadline + DEADLINE_GRACE - time.monotonic()
             reason = f"no response from {connection.url} within the timeout of {self._options.timeout:g} s"
             timer = connection.loop.call_later(delay, connection.fail, pending, DEADLINE_EXCEEDED, reason)
+        succeeded = False
         try:
-            return await pending.response
+            response = await pending.response
+            succeeded = not response.get("error")
+            return response
         except BaseException:  # a cancellation, or a failure of _encode
             connection.fail(pending, CANCELED, "the call was canceled")
             raise
@@ -199,7 +202,7 @@ class Exchange:
             if timer is not None:
                 timer.cancel()
             if self._upload is not None:
-                self._upload.stop()
+                self._upload.stop(succeeded)
 
     def _encode(self, u: str, connection: Connection) -> Encoded:
         """Runs when the request leaves the send queue, so that its timeout excludes the wait there."""

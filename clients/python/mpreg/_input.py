@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from ._loops import TimeSlice, runs_here
+from ._reading import Reading, current_reading
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -49,6 +50,7 @@ class Input(Generic[T_co]):
         self._items = items
         self._loop = loop
         self._slice = TimeSlice()
+        self._reading: Reading | None = None  # of the nested call that has taken items
 
     def __iter__(self) -> Input[T_co]:
         return self
@@ -57,7 +59,9 @@ class Input(Generic[T_co]):
         # Also for a list, or the mistake would show only when a caller sends a stream.
         if runs_here(self._loop):
             raise RuntimeError("reading the input would block the worker's event loop; use async for, or a thread")
+        self._check_reader()
         item: T_co = self._items.take()
+        self._check_reader()
         if item is END:
             raise StopIteration
         return item
@@ -68,10 +72,21 @@ class Input(Generic[T_co]):
     async def __anext__(self) -> T_co:
         if self._slice.used_up():
             await asyncio.sleep(0)
+        self._check_reader()
         item: T_co = await self._items.take_async()
+        self._check_reader()
         if item is END:
             raise StopAsyncIteration
         return item
+
+    def _check_reader(self) -> None:
+        """Raises if a nested call has taken items that this reader would miss. That can also happen during a wait."""
+        reading = current_reading.get()
+        if reading is self._reading:
+            return
+        if self._reading is not None and not self._reading.delivered:
+            raise ValueError("a nested call has read from this input, so the rest of it is incomplete")
+        self._reading = reading
 
 
 class InputFile(io.BufferedIOBase):
@@ -127,6 +142,7 @@ class InputFile(io.BufferedIOBase):
     def _used_up(self) -> bool:
         if self.closed:
             raise ValueError("I/O operation on closed file")
+        self._chunks._check_reader()
         return self._position == len(self._chunk)
 
     def _replace(self, chunk: bytes) -> None:

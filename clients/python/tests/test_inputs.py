@@ -4,6 +4,7 @@ import asyncio
 import base64
 import datetime
 import io
+import itertools
 import json
 import queue
 import typing
@@ -13,6 +14,7 @@ from unittest import mock
 import mpreg
 from mpreg import _receiver, _values
 from tests.fakenode import PATIENCE, WithNodes, ignore
+from tests.test_uploads import collecting, fail_after_an_item
 from tests.test_worker import Gate, WorkerCase, ping
 
 MIB = 1 << 20
@@ -151,6 +153,29 @@ class InputTest(WithNodes, WorkerCase):
                 response = await node.next()
                 self.assertEqual((response["error"]["code"], response["error"]["details"].get("item")), (code, item))
                 self.assertNotIn("executed", response)
+
+    async def test_input_that_a_nested_call_has_read(self):
+        broken, working = (mpreg.BlockingCluster(self.node(h).url) for h in (fail_after_an_item, collecting()))
+        self.addCleanup(broken.close)
+        self.addCleanup(working.close)
+
+        def fallback(wrap, nested, body: mpreg.InputFile):
+            try:
+                return broken.call("f", (line for line in body) if wrap else body)
+            except mpreg.Error:
+                return working.call("f", body) if nested else body.read()
+
+        def pairs(numbers: mpreg.Input[int]):
+            return [working.call("f", itertools.islice(numbers, 2)), next(numbers), working.call("f", numbers)]
+
+        node = await self.start(fallback, pairs)
+        for wrap, nested in itertools.product((False, True), repeat=2):
+            await self.open(node, "fallback", wrap, nested)
+            self.send(node, [b"a\nb\nc\n"] * 3)
+            with self.assertNoLogs("mpreg") if nested else self.assertLogs("mpreg"):
+                self.assertIn("call has read from this", (await node.next())["error"]["message"])
+        node.call("w", "pairs", [1, 2, 3, 4])
+        self.assertEqual((await node.next())["answer"], [[1, 2], 3, [4]])
 
     async def test_credit(self):
         gate = Gate()

@@ -5,6 +5,7 @@ import base64
 import contextlib
 import contextvars
 import dataclasses
+import http.client
 import inspect
 import io
 import itertools
@@ -13,8 +14,11 @@ import os
 import sys
 import threading
 import unittest
+import weakref
+from unittest import mock
 
 import mpreg
+from mpreg import _reading
 from tests.fakenode import PATIENCE, AsyncCase, draining, echo, failing, ignore
 
 REQUEST_ID = contextvars.ContextVar("request ID")
@@ -39,6 +43,13 @@ def collecting():
             peer.respond(message, {"f": items if message["items"] == len(items) else "wrong count"})
 
     return handle
+
+
+def fail_after_an_item(peer, message):
+    if message["role"] == "rpc":
+        pull(peer, message, 1)
+    elif message["role"] == "input":
+        failing(mpreg.FAILED, executed="yes")(peer, message | {"role": "rpc"})
 
 
 def cost(message):
@@ -87,7 +98,8 @@ class UploadTest(AsyncCase):
         reader, writer = os.pipe()
         with os.fdopen(reader, "rb") as source, os.fdopen(writer, "wb", buffering=0) as sink:
             os.set_blocking(reader, False)
-            await self.fails(self.cluster(node).call("f", source), mpreg.CANCELED, "yes")
+            with os.fdopen(reader, "rb", closefd=False) as nonblocking:
+                await self.fails(self.cluster(node).call("f", nonblocking), mpreg.CANCELED, "yes")
             os.set_blocking(reader, True)
             call = asyncio.create_task(self.cluster(node).call("f", source))
             sink.write(b"abc")
@@ -170,6 +182,70 @@ with sys.stdin.buffer as pipe:
         call = self.cluster(self.node(drop), spare).options(idempotent=True).call("f", iter([1, 2]))
         await self.fails(call, mpreg.UNAVAILABLE, "yes")
         self.assertEqual(spare.received(), [])
+
+    async def test_source_that_a_call_has_read_is_not_sent_again(self):
+        class AsyncFile(io.BytesIO):
+            async def read(self, size):
+                return super().read(size)
+
+        class Restarting:
+            def __aiter__(self):
+                return asynchronous([1, 2])
+
+        node = self.node(collecting())
+        failing_call = self.cluster(self.node(fail_after_an_item)).call
+        for call, size in itertools.product(self.callers(node), (3, 300_000)):
+            data = os.urandom(size)
+            files = io.BytesIO(data), AsyncFile(data)
+            for source in iter(data), asynchronous(data), (byte for byte in data), *files:
+                await self.fails(failing_call("f", source), mpreg.FAILED, "yes")
+                for _ in range(2):
+                    failure = await self.fails(call("f", source), mpreg.CANCELED, "yes")
+                    self.assertIn("another call has read from this source", failure.message)
+            for file, start in itertools.product(files, (0, 0, 1)):
+                file.seek(start)
+                self.assertEqual(b"".join(map(base64.b64decode, await call("f", file))), data[start:])
+            source = Restarting()
+            self.assertEqual([await call("f", source), await call("f", source)], [[1, 2], [1, 2]])
+
+    async def test_late_read_of_an_earlier_call_is_noticed(self):
+        class SlowFile(io.BytesIO):
+            def read(self, size):
+                if self.tell():
+                    waiting.set()
+                    released.wait(PATIENCE)
+                return super().read(size)
+
+        waiting, released, file = threading.Event(), threading.Event(), SlowFile(bytes(200_000))
+        cluster = self.cluster(self.node(collecting()))
+        first = asyncio.create_task(cluster.call("f", file))
+        self.assertTrue(await is_set(waiting))
+        first.cancel()
+        await asyncio.wait([first])
+        file.seek(0)
+        released.set()
+        await self.fails(cluster.call("f", file), mpreg.CANCELED, "yes")
+
+    async def test_source_without_weak_references_is_released(self):
+        items = (item for item in [1])
+        source, alive = enumerate(items), weakref.ref(items)
+        _reading.Reading().claim(source)
+        del items, source
+        _reading.forget_unused()
+        self.assertIsNone(alive())
+
+    async def test_http_response_that_is_cut_off(self):
+        def response(body):
+            data = io.BytesIO(b"HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\n" + body)
+            result = http.client.HTTPResponse(mock.Mock(makefile=lambda _: data))
+            result.begin()
+            result.read(1)
+            return result
+
+        cluster = self.cluster(self.node(collecting()))
+        self.assertEqual(await cluster.call("f", response(b"_abc")), ["YWJj"])
+        failure = await self.fails(cluster.call("f", response(b"_ab")), mpreg.CANCELED, "yes")
+        self.assertIsInstance(failure.__cause__, EOFError)
 
     async def test_failed_source_cancels_the_call(self):
         def broken(error):

@@ -29,6 +29,12 @@ if "call" in STARTUP:
 def app(environ, start_response):
     global gevent_is_serving  # noqa: PLW0603
     gevent_is_serving = True
+    if environ["PATH_INFO"] == "/upload":
+        start_response("200 OK", [])
+        try:
+            return [str(cluster.call("measure", environ["wsgi.input"])).encode()]
+        except mpreg.Error as error:
+            return [error.message.encode()]
     met = cluster.call("meet")  # which returns only when all requests have arrived
     size = cluster.call("measure", environ["wsgi.input"])
     total = sum(cluster.stream("count", 200))
