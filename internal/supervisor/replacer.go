@@ -48,29 +48,41 @@ func (r *replacer) replaceAll(ctx context.Context, slots []*slot) error {
 		return fmt.Errorf("waiting for another replacement: %w", context.Cause(ctx))
 	}
 	r.node.Log.Info("replacing worker processes")
-	var failures []error
-	failed := make(map[*processSpec]bool)
-	replaced := 0
-	for _, s := range idleFirst(slots) {
-		if failed[s.spec] {
-			continue
-		}
-		err := r.replace(ctx, s, since)
-		if err == nil {
-			replaced++
-			continue
-		}
-		failed[s.spec] = true
-		failures = append(failures, err)
-		if ctx.Err() != nil || errors.Is(err, errDraining) {
-			break
-		}
-	}
-	if len(failures) > 0 {
-		return fmt.Errorf("replaced %d of %d processes: %w", replaced, len(slots), errors.Join(failures...))
+	if replaced, err := r.replaceEach(ctx, idleFirst(slots), since); err != nil {
+		return fmt.Errorf("replaced %d of %d processes: %w", replaced, len(slots), err)
 	}
 	r.node.Log.Info("worker processes replaced", "took", time.Since(since))
 	return nil
+}
+
+// replaceEach goes through slots in order. The caller has the turn.
+func (r *replacer) replaceEach(ctx context.Context, slots []*slot, since time.Time) (replaced int, err error) {
+	bySpec := make(map[*processSpec]*rollout)
+	var rollouts []*rollout
+	for _, s := range slots {
+		ro := bySpec[s.spec]
+		if ro == nil {
+			ro = newRollout(ctx)
+			bySpec[s.spec] = ro
+			rollouts = append(rollouts, ro)
+		}
+		if ro.err != nil {
+			continue
+		}
+		result := s.requestReplacement(ro.ctx, since)
+		ro.err = result.err
+		if ro.err == nil {
+			replaced++
+			ro.watch(result.next)
+			r.awaitExit(ro.ctx, result.old)
+		} else if ctx.Err() != nil || errors.Is(ro.err, errDraining) {
+			break
+		}
+	}
+	for _, ro := range rollouts {
+		err = errors.Join(err, ro.end())
+	}
+	return replaced, err
 }
 
 // takePriority keeps stuck processes from being replaced until release is called. Such a replacement may be waiting for
@@ -102,12 +114,11 @@ func idleFirst(slots []*slot) []*slot {
 	return slices.Concat(idle, serving)
 }
 
-// replace replaces the process of one slot, and waits for the old one to exit. An endless stream must neither be cut off
-// nor hold up the other slots, so the wait is limited and the process is not. The caller has the turn.
-func (r *replacer) replace(ctx context.Context, s *slot, since time.Time) error {
-	old, err := s.requestReplacement(ctx, since)
+// awaitExit waits for a replaced process, which may be nil. An endless stream must neither be cut off nor hold up the other
+// slots, so the wait is limited and the process is not.
+func (r *replacer) awaitExit(ctx context.Context, old *child) {
 	if old == nil {
-		return err
+		return
 	}
 	limit := time.NewTimer(r.node.Config.DrainTimeout)
 	defer limit.Stop()
@@ -117,7 +128,6 @@ func (r *replacer) replace(ctx context.Context, s *slot, since time.Time) error 
 	case <-limit.C:
 		r.node.Log.Warn("replaced worker process is still running; it ends after its last call", "worker", old.name, "pid", old.pid)
 	}
-	return nil
 }
 
 // watchStuck replaces stuck processes until ctx is done.
@@ -163,7 +173,9 @@ func (r *replacer) replaceIfStuck(ctx context.Context, s *slot, age time.Duratio
 	r.node.Log.Warn("worker process is stuck in canceled calls; replacing it", "worker", c.name, "pid", c.pid, "function", function)
 	ctx, stop := context.WithTimeout(ctx, stuckStartLimit)
 	defer stop()
-	return r.replace(ctx, s, c.started)
+	result := s.requestReplacement(ctx, c.started)
+	r.awaitExit(ctx, result.old)
+	return result.err
 }
 
 // takeFreeTurn takes the turn unless replaceAll needs it. That calls preempt to get it back.

@@ -62,8 +62,9 @@ type replaceRequest struct {
 }
 
 type replaceResult struct {
-	old *child // that is retiring, or nil
-	err error
+	old  *child // that is retiring, or nil
+	next *child // that has taken over, unless there is an error
+	err  error
 }
 
 func newSlot(env *environment, spec *processSpec, succession *worker.Succession) *slot {
@@ -88,16 +89,15 @@ func (s *slot) update(change func(*slotState)) {
 
 // requestReplacement returns once the slot has a registered process that was started after since. It is safe for
 // concurrent use.
-func (s *slot) requestReplacement(ctx context.Context, since time.Time) (old *child, err error) {
+func (s *slot) requestReplacement(ctx context.Context, since time.Time) replaceResult {
 	result := make(chan replaceResult, 1)
 	select {
 	case s.requests <- replaceRequest{ctx, since, result}:
-		r := <-result
-		return r.old, r.err
+		return <-result
 	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+		return replaceResult{err: context.Cause(ctx)}
 	case <-s.env.stopping.Done():
-		return nil, errDraining
+		return replaceResult{err: errDraining}
 	}
 }
 
@@ -119,7 +119,7 @@ func (s *slot) run() {
 			s.restartNow()
 		case r := <-s.requests:
 			old, err := s.replace(r.ctx, r.since)
-			r.result <- replaceResult{old, err}
+			r.result <- replaceResult{old: old, next: s.state.current, err: err}
 		case <-s.env.stopping.Done():
 		}
 	}
@@ -151,14 +151,14 @@ func (s *slot) scheduleRestart() {
 		state.lastExit = c.exit
 	})
 	ran := c.exit.at.Sub(c.started)
-	if c.exit.err == nil && wasUseful(c) {
+	useful := wasUseful(c)
+	if useful || ran > maxBackoff { // the backoff is for code that cannot start, not for an occasional fatal input
 		s.delays.Reset()
+	}
+	if useful && c.exit.err == nil {
 		s.restart = time.After(minBackoff - ran) // limits the rate even so
 		c.log(slog.LevelInfo, "worker process exited; restarting")
 		return
-	}
-	if ran > maxBackoff {
-		s.delays.Reset()
 	}
 	pause := s.delays.Duration()
 	s.restart = time.After(pause)

@@ -160,11 +160,13 @@ func TestBackoff(t *testing.T) {
 	useful.end(syscall.SIGTERM)
 	p.awaitExit(useful, "INFO worker process exited; restarting", "exit status 0")
 
-	killed := p.next(offerF)
-	p.expectServing(killed, "f")
-	killed.end(syscall.SIGKILL)
-	p.log.Await(t, "pause=100ms")
-	p.awaitExit(killed, backoff, "signal: killed (")
+	for range 2 { // crashes after useful work do not add up
+		killed := p.next(offerF)
+		p.expectServing(killed, "f")
+		killed.end(syscall.SIGKILL)
+		p.log.Await(t, "pause=100ms")
+		p.awaitExit(killed, backoff, "signal: killed (")
+	}
 }
 
 // TestReplaceAwaitsFunctionsAndStreams: the old process serves until the new one has all its functions, and its stream
@@ -237,6 +239,21 @@ func TestReplaceFails(t *testing.T) {
 	testkit.Must(t, p.stop())
 	p.expectFailure(replaced, "node is draining")
 	p.expectFailure(p.replace(t.Context()), "node is draining")
+}
+
+// TestCrashAfterTakingOver: the command's remaining process stays.
+func TestCrashAfterTakingOver(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(2)
+	for range 2 {
+		defer p.next(offerF).Close()
+	}
+	replaced := p.replace(t.Context())
+	faulty := p.next(offerF)
+	defer p.next("").Close() // the replacement has moved on
+	faulty.end(syscall.SIGKILL)
+	p.expectFailure(replaced, "replaced 1 of 2", fmt.Sprintf("(PID %d) crashed after it had taken over: signal: killed", faulty.pid))
 }
 
 // TestCrashDuringReplacement: the new process takes the place of the old one, and no third is started.
