@@ -122,7 +122,10 @@ class Receiver:
         index = self._taken
         self._taken += 1
         try:
-            return self._item_type.apply(item, True, index)
+            value = self._item_type.apply(item, True, index)
+            if isinstance(item, bytes) and isinstance(value, str):  # base64, which only arguments allow, as in Go
+                raise Mismatch(f"want {self._item_type.name}, got bytes", f"[{index}]")
+            return value
         except Mismatch as mismatch:
             self.failure = _error(INVALID_ARGUMENT, f"input{mismatch.path}: {mismatch.reason}", item=index)
             raise self.failure from None

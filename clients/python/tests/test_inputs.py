@@ -106,6 +106,26 @@ class InputTest(WithNodes, WorkerCase):
             response = await node.next()
             self.assertEqual((response["error"]["code"], response["executed"]), (1006, "no"))
 
+    async def test_bytes_do_not_fit_text(self):
+        def words(items: mpreg.Input[str]):
+            return list(items)
+
+        def optional(items: mpreg.Input[str | None]):
+            return list(items)
+
+        def either(items: mpreg.Input[str | bytes]):
+            return [type(item).__name__ for item in items]
+
+        node = await self.start(words, optional, either)
+        for function in "words", "optional":
+            await self.open(node, function)
+            self.send(node, ["a", b"b"])
+            error = (await node.next())["error"]
+            self.assertEqual((error["code"], error["details"]["item"]), (1006, 1))
+        await self.open(node, "either")
+        self.send(node, ["a", b"b"])
+        self.assertEqual((await node.next())["answer"], ["str", "bytes"])
+
     async def test_file_reads_like_any_other(self):
         def read(file):
             buffer = bytearray(3)
