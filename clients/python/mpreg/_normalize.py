@@ -152,7 +152,10 @@ class Normalizer:
         return self._value(value)
 
     def _datetime(self, value: datetime.datetime) -> datetime.datetime:
-        offset = value.utcoffset()
+        try:
+            offset = value.utcoffset()
+        except ValueError as error:  # pandas.NaT
+            raise ValueError(f"cannot send {self._position()}: {value!r} is not a valid time: {error}") from None
         if offset is None:
             raise ValueError(f"cannot send {self._position()}: the datetime has no time zone; set its tzinfo")
         if offset % datetime.timedelta(minutes=1):  # RFC 3339 has no seconds in an offset

@@ -88,9 +88,14 @@ class JSONTest(unittest.TestCase):
             _values.Arguments([{"a": [1, 2.5], "7": None}, {1: 2}], {"k": ("x",)})
 
     def test_rejected(self):
+        class NotATime(datetime.datetime):  # like pandas.NaT
+            def utcoffset(self):
+                raise ValueError("unsupported")
+
         cycle = []
         cycle.append(cycle)
         for value, error, text in [
+            ({"a": NotATime(1, 1, 1)}, ValueError, "/answer/a: .* is not a valid time"),
             ({"a": [TIME.replace(tzinfo=None)]}, ValueError, "/answer/a/0: the datetime has no time zone"),
             ([{1: "a", "1": "b"}], ValueError, 'both become "1"'),
             ({None: 1, "null": 2}, ValueError, 'both become "null"'),
@@ -105,6 +110,16 @@ class JSONTest(unittest.TestCase):
             for attach in False, True:
                 with self.subTest(text, attach=attach), self.assertRaisesRegex(error, text):
                     answer(value, attach)
+
+    def test_nanoseconds_are_sent(self):
+        class Timestamp(datetime.datetime):  # like that of pandas
+            def isoformat(self):
+                return "2026-03-01T00:00:00.123456789+00:00"
+
+        value = _values.snapshot(Timestamp(2026, 3, 1, tzinfo=datetime.timezone.utc), "/item")
+        self.assertIn(".123456789", _values.encode_input("u", value, attach=False))
+        if _values.cbor_available():
+            self.assertIn(b".123456789", b"".join(_values.encode_input("u", value, attach=True).pieces))
 
     def test_rejected_without_attachments(self):
         for value in math.nan, [-math.inf], {ID: 1, str(ID): 2}:
