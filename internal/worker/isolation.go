@@ -7,13 +7,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // A suspect shares a worker once it has waited for long enough, because most crashes are not caused by any call.
 const (
-	// maxIsolationWait is that time, unless half the time to the call's deadline is less.
-	maxIsolationWait = 10 * time.Second
+	// That is half the time to the call's deadline, or defaultIsolationWait if it has none.
+	defaultIsolationWait = time.Minute
+
+	// maxNestedWait limits it for a nested call, whose own caller may have the turn that it waits for.
+	maxNestedWait = 10 * time.Second
 
 	// More than maxIsolated suspects would take too long one at a time. Each then waits twice as long as it had run, within
 	// these limits. So the likeliest cause is still tried alone, and has time to crash its worker.
@@ -31,6 +35,8 @@ type suspect struct {
 	group   *group
 	request slotRequest
 	started time.Time // its lost attempt; zero if that was on another node
+	lineage func() registry.Lineage
+	hedges  uint64 // isolation.hedges when it began to wait
 
 	worker   *Worker       // set on admission; nil if no worker is eligible
 	admitted chan struct{} // closed on admission
@@ -41,6 +47,11 @@ type suspect struct {
 type isolation struct {
 	mu      sync.Mutex // acquired before group.mu
 	running map[*Worker]int
+
+	// A hedged call may have lost its other attempt in the same crash as a suspect, so a suspect also waits for the hedged
+	// attempts that began before it.
+	hedged map[*Worker][]uint64 // the numbers of the running ones, in ascending order
+	hedges uint64               // the latest number
 
 	// The call that started last before a crash is its likeliest cause, so it comes first, and does not end up among those
 	// that share a worker. The node's limit on calls in flight bounds the length.
@@ -56,10 +67,7 @@ func (i *isolation) admit(ctx context.Context, s *suspect) *rpcerr.Error {
 	}
 	s.wait(ctx, min(ran/16, maxHeadStart))
 	i.enqueue(s)
-	limit := maxIsolationWait
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2)
-	}
+	limit := s.patience(ctx)
 	first := min(max(2*ran, minCrowdedWait), maxCrowdedWait)
 	if ended := s.wait(ctx, min(first, limit)); !ended && !i.crowded() {
 		s.wait(ctx, limit-first)
@@ -79,10 +87,23 @@ func (i *isolation) admit(ctx context.Context, s *suspect) *rpcerr.Error {
 	return nil
 }
 
+// patience returns how long s may wait for its turn.
+func (s *suspect) patience(ctx context.Context) time.Duration {
+	limit := defaultIsolationWait
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = time.Until(deadline) / 2
+	}
+	if s.lineage().Nested {
+		return min(limit, maxNestedWait)
+	}
+	return limit
+}
+
 // enqueue admits s, or else adds it to those that wait.
 func (i *isolation) enqueue(s *suspect) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	s.hedges = i.hedges
 	if admitted := i.tryAdmit(s); !admitted {
 		at := sort.Search(len(i.waiting), func(n int) bool { return i.waiting[n].started.Before(s.started) })
 		i.waiting = slices.Insert(i.waiting, at, s)
@@ -125,6 +146,37 @@ func (i *isolation) release(s *suspect) {
 		return
 	}
 	delete(i.running, s.worker)
+	i.admitNext()
+}
+
+// beginHedged records that w runs a hedged attempt, and returns its number for endHedged.
+func (i *isolation) beginHedged(w *Worker) uint64 {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if i.hedged == nil {
+		i.hedged = make(map[*Worker][]uint64)
+	}
+	i.hedges++
+	i.hedged[w] = append(i.hedged[w], i.hedges)
+	return i.hedges
+}
+
+// endHedged undoes beginHedged.
+func (i *isolation) endHedged(w *Worker, number uint64) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	at, _ := slices.BinarySearch(i.hedged[w], number)
+	i.hedged[w] = slices.Delete(i.hedged[w], at, at+1)
+	if len(i.hedged[w]) == 0 {
+		delete(i.hedged, w)
+	}
+	if at == 0 && i.running[w] == 0 {
+		i.admitNext()
+	}
+}
+
+// admitNext admits the first suspect that need not wait any more. The caller holds i.mu.
+func (i *isolation) admitNext() {
 	if next := slices.IndexFunc(i.waiting, i.tryAdmit); next >= 0 {
 		i.waiting = slices.Delete(i.waiting, next, next+1)
 	}
@@ -137,17 +189,23 @@ func (i *isolation) dispatch() {
 	i.waiting = slices.DeleteFunc(i.waiting, i.tryAdmit)
 }
 
-// tryAdmit admits s unless all its workers have a suspect, and reports whether it has. The caller holds i.mu.
+// rivals returns the number of calls on w that s should not run beside. The caller holds i.mu.
+func (i *isolation) rivals(s *suspect, w *Worker) int {
+	earlier, _ := slices.BinarySearch(i.hedged[w], s.hedges+1)
+	return i.running[w] + earlier
+}
+
+// tryAdmit admits s unless it has rivals on all its workers, and reports whether it has. The caller holds i.mu.
 func (i *isolation) tryAdmit(s *suspect) bool {
 	w := i.choose(s)
-	if i.running[w] > 0 {
+	if i.rivals(s, w) > 0 {
 		return false
 	}
 	i.assign(s, w)
 	return true
 }
 
-// choose returns the best of the eligible workers that have the fewest suspects, or nil. The caller holds i.mu.
+// choose returns the best of the eligible workers that have the fewest rivals, or nil. The caller holds i.mu.
 func (i *isolation) choose(s *suspect) *Worker {
 	g := s.group
 	g.mu.Lock()
@@ -155,7 +213,7 @@ func (i *isolation) choose(s *suspect) *Worker {
 	var best *member
 	fewest := 0
 	for _, m := range g.members {
-		n := i.running[m.worker]
+		n := i.rivals(s, m.worker)
 		if m.eligible(s.request) && (best == nil || n < fewest || n == fewest && s.request.prefers(m, best)) {
 			best = m
 			fewest = n

@@ -85,7 +85,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 			g := p.groups[id]
 			if g == nil {
 				g = &group{
-					name: o.Function, locs: o.Locs,
+					name: o.Function, locs: o.Locs, registry: p.registry,
 					removing: &p.removing, isolation: &p.isolation, retries: p.retries, counters: &p.node.Counters,
 				}
 				p.groups[id] = g

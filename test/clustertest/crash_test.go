@@ -192,6 +192,42 @@ func TestCallsBesideFatalOneSucceed(t *testing.T) {
 	}
 }
 
+// wantSpared starts n innocent calls that take ms each, and then a fatal one of another client.
+func (f *fragileWorkers) wantSpared(n, ms, fatalMS int, options ...mpreg.CallOption) {
+	f.t.Helper()
+	client := f.Node(0).Client().With(options...)
+	var calls sync.WaitGroup
+	for range n {
+		calls.Go(func() {
+			if got, err := mpreg.Call[int](f.t.Context(), client, "f", ms, false); got != ms {
+				f.t.Errorf("an innocent call failed: %v", err)
+			}
+		})
+	}
+	testkit.Pass(150 * time.Millisecond)
+	_, err := f.Node(0).Client().Call(f.t.Context(), "f", fatalMS, true)
+	calls.Wait()
+	f.wantBlamed(err)
+}
+
+// TestHedgedCallsBesideFatalOneSucceed has each of them on both workers that the fatal call visits.
+func TestHedgedCallsBesideFatalOneSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		newFragileWorkers(t, idempotentF, 0, 1, 1).wantSpared(6, 600, 100, mpreg.Hedge(10*time.Millisecond))
+	})
+}
+
+// TestRetriesWaitWhileTheyHaveTime has retries that wait for the 15 s of the fatal one, and then for each other.
+func TestRetriesWaitWhileTheyHaveTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFragileWorkers(t, idempotentF, 1)
+		for _, after := range []time.Duration{time.Second, 20 * time.Second} {
+			time.AfterFunc(after, func() { f.start(0, idempotentF) })
+		}
+		f.wantSpared(4, 16_000, 15_000, mpreg.Timeout(5*time.Minute))
+	})
+}
+
 // TestOrderlyExitsAreNoCrashes loses a call twice in that way, and once to a crash.
 func TestOrderlyExitsAreNoCrashes(t *testing.T) {
 	for name, leave := range map[string]func(testkit.Worker){
