@@ -21,6 +21,7 @@ func (e *Error) WithCrashes(n int) *Error { return e.WithDetail(DetailCrashes, i
 // its code, and gateways do not present it as temporary.
 func FatalCallError() *Error {
 	return New(Internal, ExecutedMaybe,
-		"%d workers crashed while running this call, so it is the likely cause and is not retried; check its arguments and the nodes' logs",
+		"%d workers crashed while running this call, so it is not retried; it is the likely cause, "+
+			"unless other calls or something outside ended them; check its arguments and the nodes' logs",
 		MaxCrashes).WithCrashes(MaxCrashes)
 }
