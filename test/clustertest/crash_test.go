@@ -124,6 +124,7 @@ func TestFatalCallCostsTwoWorkers(t *testing.T) {
 	}{
 		{"idempotent function", idempotentF, nil},
 		{"idempotent client", plainF, []mpreg.CallOption{mpreg.Idempotent()}},
+		{"idempotent client with a timeout", plainF, []mpreg.CallOption{mpreg.Idempotent(), mpreg.Timeout(time.Minute)}},
 		{"both", idempotentF, []mpreg.CallOption{mpreg.Idempotent(), mpreg.WaitForRoute()}},
 		{"key", idempotentF, []mpreg.CallOption{mpreg.Key("k")}},
 		{"early hedge", idempotentF, []mpreg.CallOption{mpreg.Hedge(10 * time.Millisecond), mpreg.Idempotent()}},
@@ -268,7 +269,7 @@ func TestOrderlyExitsAreNoCrashes(t *testing.T) {
 // TestOnlyResentRequestInheritsCrash checks that the crash of a failed call is not held against a different or later one.
 func TestOnlyResentRequestInheritsCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := newFragileWorkers(t, plainF, 5)
+		f := newFragileWorkers(t, plainF, 7)
 		client := f.Node(0).Client()
 		crash := func(what string, c *mpreg.Client, ms int) {
 			if _, err := c.Call(t.Context(), "f", ms, true); !errors.Is(err, mpreg.Unavailable) {
@@ -280,5 +281,8 @@ func TestOnlyResentRequestInheritsCrash(t *testing.T) {
 		crash("another client", f.Node(0).Client(), 2)
 		testkit.Pass(2 * time.Second)
 		crash("a later call", client, 2)
+		limited := client.With(mpreg.Timeout(time.Minute))
+		crash("a call with a timeout", limited, 100)
+		crash("an equal call with a timeout of its own", limited, 100)
 	})
 }

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -76,8 +77,8 @@ func (r *Request) withCrashes(command string, e *rpcerr.Error) *rpcerr.Error {
 }
 
 // expectResend keeps the sums of a request whose command fails with e, if its client may send it again and that could
-// reach another worker.
-func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error) {
+// reach another worker. took is the duration of its last attempt.
+func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error, took time.Duration) {
 	if !r.crashes.any() || e.Code != rpcerr.Unavailable || !r.mayBeResent() {
 		return
 	}
@@ -86,7 +87,7 @@ func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error) {
 		return
 	}
 	if already := r.crashes.kept.Swap(true); !already {
-		r.dispatcher.resends.add(r.job, r.crashes.byName.Load())
+		r.dispatcher.resends.add(r.job, r.crashes.byName.Load(), took)
 	}
 }
 

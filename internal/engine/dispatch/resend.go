@@ -17,19 +17,39 @@ const (
 	// resendWindow is how long after a failure an equal request counts as its retry. Clients retry at once, but with a new ID.
 	resendWindow = time.Second
 
+	// timeoutRounding allows for clients that send whole milliseconds.
+	timeoutRounding = time.Millisecond
+
 	// maxResends limits the requests that are remembered. Further ones start from zero if they are sent again.
 	maxResends = 1 << 14
 )
+
+// A failedRequest is one that its client may send again.
+type failedRequest struct {
+	counts  *sync.Map     // see crashCounts
+	timeout time.Duration // 0 if it had none
+	took    time.Duration // at least
+}
+
+// mayBeResentAs reports whether an equal request with this timeout can be a retry. That has only the time that is left,
+// whereas a new request has all of it again. The line is drawn halfway between the two.
+func (f *failedRequest) mayBeResentAs(timeout time.Duration) bool {
+	if f.timeout == 0 || timeout == 0 {
+		return f.timeout == timeout
+	}
+	return timeout <= f.timeout-f.took/2+timeoutRounding
+}
 
 // resends holds the [crashCounts] of the requests that have just failed. It is safe for concurrent use.
 type resends struct {
 	count atomic.Int32 // so that requests need no lock while it is empty
 
 	mu       sync.Mutex
-	byCaller map[admission.CallerKey]map[uint64][]*sync.Map // then by fingerprint
+	byCaller map[admission.CallerKey]map[uint64][]*failedRequest // then by fingerprint
 }
 
-func (t *resends) add(j *job.Job, counts *sync.Map) {
+func (t *resends) add(j *job.Job, counts *sync.Map, took time.Duration) {
+	failed := &failedRequest{counts: counts, timeout: j.Request.Timeout(), took: took}
 	caller, key := j.CallerKey(), fingerprint(j.Request)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -37,19 +57,19 @@ func (t *resends) add(j *job.Job, counts *sync.Map) {
 		return
 	}
 	if t.byCaller == nil {
-		t.byCaller = make(map[admission.CallerKey]map[uint64][]*sync.Map)
+		t.byCaller = make(map[admission.CallerKey]map[uint64][]*failedRequest)
 	}
 	if t.byCaller[caller] == nil {
-		t.byCaller[caller] = make(map[uint64][]*sync.Map)
+		t.byCaller[caller] = make(map[uint64][]*failedRequest)
 	}
-	t.byCaller[caller][key] = append(t.byCaller[caller][key], counts)
+	t.byCaller[caller][key] = append(t.byCaller[caller][key], failed)
 	t.count.Add(1)
 	time.AfterFunc(resendWindow, func() {
-		t.remove(caller, key, func(other *sync.Map) bool { return other == counts })
+		t.remove(caller, key, func(other *failedRequest) bool { return other == failed })
 	})
 }
 
-// take removes and returns the sums of an equal request from the same caller, or nil.
+// take removes and returns the sums of the request that j may be a retry of, or nil.
 func (t *resends) take(j *job.Job) *sync.Map {
 	caller := j.CallerKey()
 	t.mu.Lock()
@@ -58,11 +78,11 @@ func (t *resends) take(j *job.Job) *sync.Map {
 	if !known {
 		return nil
 	}
-	return t.remove(caller, fingerprint(j.Request), func(*sync.Map) bool { return true })
+	return t.remove(caller, fingerprint(j.Request), func(f *failedRequest) bool { return f.mayBeResentAs(j.Request.Timeout()) })
 }
 
-// remove removes and returns the oldest entry that matches, or nil.
-func (t *resends) remove(caller admission.CallerKey, key uint64, match func(*sync.Map) bool) *sync.Map {
+// remove removes the oldest entry that matches, and returns its sums or nil.
+func (t *resends) remove(caller admission.CallerKey, key uint64, match func(*failedRequest) bool) *sync.Map {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	requests := t.byCaller[caller]
@@ -70,7 +90,7 @@ func (t *resends) remove(caller admission.CallerKey, key uint64, match func(*syn
 	if i < 0 {
 		return nil
 	}
-	counts := requests[key][i]
+	counts := requests[key][i].counts
 	t.count.Add(-1)
 	requests[key] = slices.Delete(requests[key], i, i+1)
 	if len(requests[key]) == 0 {
