@@ -46,7 +46,7 @@ type suspect struct {
 // next worker, and fail with it. Other calls are not held up. The zero value is ready to use.
 type isolation struct {
 	mu      sync.Mutex // acquired before group.mu
-	running map[*Worker]int
+	running map[*Worker][]*suspect
 
 	// A hedged call may have lost its other attempt in the same crash as a suspect, so a suspect also waits for the hedged
 	// attempts that began before it.
@@ -129,9 +129,27 @@ func (i *isolation) crowded() bool {
 	defer i.mu.Unlock()
 	n := len(i.waiting)
 	for _, running := range i.running {
-		n += running
+		n += len(running)
 	}
 	return n > maxIsolated
+}
+
+// lineages returns those of the suspects on w, and on the other workers.
+func (i *isolation) lineages(w *Worker) (here, elsewhere map[registry.Lineage]bool) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	here = make(map[registry.Lineage]bool)
+	elsewhere = make(map[registry.Lineage]bool)
+	for other, running := range i.running {
+		set := elsewhere
+		if other == w {
+			set = here
+		}
+		for _, s := range running {
+			set[s.lineage()] = true
+		}
+	}
+	return here, elsewhere
 }
 
 // release ends the turn of an admitted suspect.
@@ -141,8 +159,8 @@ func (i *isolation) release(s *suspect) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.running[s.worker]--
-	if i.running[s.worker] > 0 {
+	i.running[s.worker] = slices.DeleteFunc(i.running[s.worker], func(other *suspect) bool { return other == s })
+	if len(i.running[s.worker]) > 0 {
 		return
 	}
 	delete(i.running, s.worker)
@@ -170,7 +188,7 @@ func (i *isolation) endHedged(w *Worker, number uint64) {
 	if len(i.hedged[w]) == 0 {
 		delete(i.hedged, w)
 	}
-	if at == 0 && i.running[w] == 0 {
+	if at == 0 && len(i.running[w]) == 0 {
 		i.admitNext()
 	}
 }
@@ -192,7 +210,7 @@ func (i *isolation) dispatch() {
 // rivals returns the number of calls on w that s should not run beside. The caller holds i.mu.
 func (i *isolation) rivals(s *suspect, w *Worker) int {
 	earlier, _ := slices.BinarySearch(i.hedged[w], s.hedges+1)
-	return i.running[w] + earlier
+	return len(i.running[w]) + earlier
 }
 
 // tryAdmit admits s unless it has rivals on all its workers, and reports whether it has. The caller holds i.mu.
@@ -233,7 +251,7 @@ func (i *isolation) assign(s *suspect, w *Worker) {
 		return
 	}
 	if i.running == nil {
-		i.running = make(map[*Worker]int)
+		i.running = make(map[*Worker][]*suspect)
 	}
-	i.running[w]++
+	i.running[w] = append(i.running[w], s)
 }

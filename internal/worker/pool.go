@@ -210,15 +210,19 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
 		tooLarge = largestCall(calls)
 	}
+	var crashed *crash
 	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
-		lost = lost.WithCrashes(1)
+		crashed = p.newCrash(w, calls, lost)
 	}
 	for u, c := range calls {
-		if u == tooLarge {
+		switch {
+		case crashed != nil:
+			c.finish(callReply{err: crashed.errorOf(p.registry.LineageOf(c.ctx))})
+		case u == tooLarge:
 			c.finish(callReply{err: callTooLarge(c.size)})
-			continue
+		default:
+			c.finish(callReply{err: lost})
 		}
-		c.finish(callReply{err: lost})
 	}
 	return len(calls)
 }

@@ -229,6 +229,63 @@ func TestRetriesWaitWhileTheyHaveTime(t *testing.T) {
 	})
 }
 
+// TestNestedCallSharesCountWithCaller has workers that each provide "outer", the "f" that it calls, or both.
+func TestNestedCallSharesCountWithCaller(t *testing.T) {
+	const outer = `{"fun":"outer","idempotent":true}`
+	const both = outer + "," + idempotentF
+	run := func(name string, script func(start func(offers string) testkit.Worker, call, nest func(testkit.Worker))) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 1)
+				start := func(offers string) testkit.Worker {
+					w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
+					w.Register(offers)
+					return w
+				}
+				nest := func(w testkit.Worker) {
+					testkit.Must(t, w.WriteMessage(websocket.TextMessage,
+						fmt.Appendf(nil, `{"role":"rpc","u":"1","on_behalf_of":%q,"cmds":[{"name":"f","fun":"f"}]}`, w.NextCall().U)))
+				}
+				result := make(chan error, 1)
+				script(start, func(w testkit.Worker) {
+					go func() {
+						_, err := c.Client().With(mpreg.Timeout(time.Second)).Call(t.Context(), "outer")
+						result <- err
+					}()
+					nest(w)
+				}, nest)
+				if err := <-result; !errors.Is(err, mpreg.Internal) || !strings.Contains(err.Error(), "likely cause") {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
+	run("the second crash takes the caller", func(start func(string) testkit.Worker, call, _ func(testkit.Worker)) {
+		caller, first := start(outer), start(idempotentF)
+		call(caller)
+		first.NextCall()
+		caller.Register(idempotentF)
+		_ = first.Close()
+		caller.NextCall()
+		start(both)
+		_ = caller.Close()
+	})
+	run("the first crash takes the caller", func(start func(string) testkit.Worker, call, nest func(testkit.Worker)) {
+		first := start(both)
+		call(first)
+		first.NextCall()
+		caller, second := start(outer), start(idempotentF)
+		_ = first.Close()
+		nest(caller)
+		second.NextCall()
+		start(idempotentF)
+		_ = second.Close()
+		var response struct{ Error json.RawMessage }
+		testkit.Must(caller.T, caller.ReadJSON(&response))
+		caller.RespondError(testkit.WorkerCall{U: "w1"}, string(response.Error))
+	})
+}
+
 // TestOrderlyExitsAreNoCrashes loses a call twice in that way, and once to a crash.
 func TestOrderlyExitsAreNoCrashes(t *testing.T) {
 	for name, leave := range map[string]func(testkit.Worker){
