@@ -40,13 +40,14 @@ func newFragileWorkers(t *testing.T, offer string, perNode ...int) *fragileWorke
 			f.start(node, offer)
 		}
 	}
+	synctest.Wait()
 	f.WaitConverged()
 	return f
 }
 
 func (f *fragileWorkers) start(node int, offer string) {
 	socket := testkit.DialWorker(f.t, f.Node(node).URL(), websocket.Dialer{NetDialContext: f.Dial})
-	socket.Register(offer)
+	socket.Notify(`{"what":"HELLO","offers":[` + offer + `]}`) // a waiting call may overtake the response
 	testkit.Must(f.t, socket.SetReadDeadline(time.Time{}))
 	alive, end := context.WithCancel(f.t.Context())
 	var running sync.WaitGroup
