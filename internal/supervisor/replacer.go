@@ -105,7 +105,7 @@ func (r *replacer) takePriority() (release func()) {
 func idleFirst(slots []*slot) []*slot {
 	var idle, serving []*slot
 	for _, s := range slots {
-		if c := s.snapshot().current; c == nil || len(c.offers()) == 0 {
+		if s.snapshot().idle() {
 			idle = append(idle, s)
 		} else {
 			serving = append(serving, s)

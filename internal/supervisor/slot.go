@@ -54,6 +54,14 @@ type slotState struct {
 	lastExit exit   // of the latest process that ended while it was current
 }
 
+// idle reports whether the slot is known to provide nothing. Its first process may register before it becomes current.
+func (s slotState) idle() bool {
+	if s.current == nil {
+		return !s.lastExit.at.IsZero()
+	}
+	return len(s.current.offers()) == 0
+}
+
 // replaceRequest asks a slot for a process that was started after since.
 type replaceRequest struct {
 	ctx    context.Context
