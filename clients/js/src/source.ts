@@ -22,6 +22,9 @@ interface Emitter {
 
 const endOfItems: IteratorResult<unknown, unknown> = { done: true, value: undefined };
 
+// An iterable may return the same iterator every time, which then looks empty.
+const openedIterators = new WeakSet<object>();
+
 /**
  * Reads a program's iterator, stream or Blob. Unlike a for-await loop, it can close one that is waiting for its
  * next item. Nothing is read before the first call of next or hold.
@@ -90,7 +93,10 @@ export class Source {
       return readerOf(stream);
     }
     this.chunked = isNodeStream(stream) && stream.readableObjectMode === false;
-    return Symbol.asyncIterator in stream ? stream[Symbol.asyncIterator]() : stream[Symbol.iterator]();
+    const iterator = Symbol.asyncIterator in stream ? stream[Symbol.asyncIterator]() : stream[Symbol.iterator]();
+    if (openedIterators.has(iterator)) throw new Error("its iterator was used by an earlier call; create a new one");
+    openedIterators.add(iterator);
+    return iterator;
   }
 
   async #release(): Promise<void> {

@@ -166,6 +166,16 @@ test("a generator can be passed again only if it was not read", async (t) => {
   assert.match((await failure(cluster.call("f", source))).message, /used by an earlier call/);
 });
 
+test("an iterable that repeats its iterator cannot be sent twice", async (t) => {
+  const { cluster, peer } = await connected(t, [await fakeNode(t)]);
+  const items = (async function* () { yield 1; })();
+  const source = { [Symbol.asyncIterator]: () => items };
+  assert.deepEqual((await Promise.all([cluster.call("f", source), echoInput(peer)]))[0], [1]);
+  const again = failure(cluster.call("f", source));
+  pull(peer, await peer.next(), 1);
+  assert.match((await again).message, /used by an earlier call/);
+});
+
 test("a call is retried before the first pull, and never after it", async (t) => {
   const [a, b] = await twoNodes(t);
   const { cluster, peer } = await connected(t, [a, b]);

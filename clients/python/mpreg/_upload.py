@@ -50,7 +50,7 @@ class Upload:
     def start(self, connection: Connection, u: str, attach: bool, on_failure: Callable[[BaseException], None]) -> None:
         """Begins to read the source. on_failure runs in the connection's loop."""
         self._sender = sender = _Sender(connection, u, attach, on_failure)
-        if isinstance(self._source, Iterator | AsyncIterator) or _is_file(self._source):  # others can start again
+        if self._is_one_shot():
             self._reading.claim(self._source)
         self._context.run(current_reading.set, self._reading)
         if isinstance(self._items, AsyncIterable):
@@ -77,6 +77,9 @@ class Upload:
         elif isinstance(self._items, AsyncIterable) and self._caller is not None:
             post(self._caller, self._cancel_task, self._sender)
 
+    def _is_one_shot(self) -> bool:
+        return isinstance(self._source, Iterator | AsyncIterator) or _is_file(self._source)
+
     def _read(self, sender: _Sender, items: Iterator[Any]) -> None:
         with sender.reporting_failure():
             try:
@@ -87,9 +90,12 @@ class Upload:
             finally:
                 self._reading.finish(_files.position(self._source))
 
-    async def _read_async(self, sender: _Sender, items: AsyncIterable[Any]) -> None:
+    async def _read_async(self, sender: _Sender, source: AsyncIterable[Any]) -> None:
         with sender.reporting_failure():
             try:
+                items = aiter(source)
+                if not self._is_one_shot():
+                    self._reading.claim(items)  # it may be the same one every time
                 self._seekable = await _files.position_async(self._source) is not None
                 if self._seekable:
                     await self._reading.wait_for_file_async()
@@ -139,9 +145,8 @@ class _Sender:
             if isinstance(items, Generator):
                 items.close()
 
-    async def send_async(self, source: AsyncIterable[Any]) -> None:
+    async def send_async(self, items: AsyncIterator[Any]) -> None:
         put = self.outbox.put_async if self._loop is asyncio.get_running_loop() else self.outbox.put
-        items = aiter(source)
         try:
             while not self.outbox.closed:
                 self.in_source = True

@@ -192,12 +192,19 @@ with sys.stdin.buffer as pipe:
             def __aiter__(self):
                 return asynchronous([1, 2])
 
+        class Repeating:
+            def __init__(self, data):
+                self.items = asynchronous(data)
+
+            def __aiter__(self):
+                return self.items
+
         node = self.node(collecting())
         failing_call = self.cluster(self.node(fail_after_an_item)).call
         for call, size in itertools.product(self.callers(node), (3, 300_000)):
             data = os.urandom(size)
             files = io.BytesIO(data), AsyncFile(data)
-            for source in iter(data), asynchronous(data), (byte for byte in data), *files:
+            for source in iter(data), asynchronous(data), Repeating(data), (byte for byte in data), *files:
                 await self.fails(failing_call("f", source), mpreg.FAILED, "yes")
                 for _ in range(2):
                     failure = await self.fails(call("f", source), mpreg.CANCELED, "yes")
