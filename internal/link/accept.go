@@ -41,9 +41,7 @@ func Accept(w http.ResponseWriter, r *http.Request, cfg Config, checkOrigin func
 	}
 	h.conn.in.masked = true
 	l := newLink(ws, h.conn, cfg)
-	if !l.framed && slices.Contains(websocket.Subprotocols(r), wire.ProgressSubprotocol) {
-		l.reportProgress()
-	}
+	l.queue.progress = !l.framed && slices.Contains(websocket.Subprotocols(r), wire.ProgressSubprotocol)
 	return l, nil
 }
 

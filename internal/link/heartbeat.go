@@ -64,13 +64,14 @@ func (l *Link) queueHeartbeat() {
 	}
 }
 
-// reportProgress makes transfers visible to a peer that sees neither pongs nor parts of messages. The first progress
-// message tells it that it can rely on them.
-func (l *Link) reportProgress() {
+// startProgress tells a peer that has asked for progress messages that it can rely on them. It must not precede Serve,
+// because a write calls back into the link's owner.
+func (l *Link) startProgress() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.queue.progress = true
-	l.queueProgress()
+	if l.queue.progress {
+		l.queueProgress()
+	}
 }
 
 // queueProgress queues a heartbeat as a message, unless another message is on its way; mu is held.

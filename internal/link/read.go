@@ -71,6 +71,7 @@ func (l *Link) Serve(h Handler) error {
 	}
 	r.inline.pinned, r.inline.resumeRead = true, l.resumeRead
 	l.startKeepalive()
+	l.startProgress()
 	if err := l.read(); errors.Is(err, errHandedOff) {
 		// Only links that run inline tasks pay for a second goroutine.
 		r.inline.pinned, r.ended = false, make(chan struct{})
