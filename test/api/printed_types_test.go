@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -67,7 +68,10 @@ func TestPrintedDataKeepsTheRest(t *testing.T) {
 	}
 }
 
-func TestPrintedObjectsHideSecrets(t *testing.T) {
+// A misplaced verb makes fmt read the fields of a running node, so the node must be at rest.
+func TestPrintedObjectsHideSecrets(t *testing.T) { synctest.Test(t, printedObjectsHideSecrets) }
+
+func printedObjectsHideSecrets(t *testing.T) {
 	token := mpreg.WithToken(testkit.Secret)
 	header := mpreg.Header("api-key", testkit.Secret)
 	authenticator := mpreg.TokenHolder(mpreg.Identity{Claims: secretValues()}, testkit.Secret)
@@ -97,6 +101,7 @@ func TestPrintedObjectsHideSecrets(t *testing.T) {
 	testkit.NoSecret(t, "a request", testkit.Logged(request))
 	testkit.NoSecret(t, "a request in a struct", testkit.Printed(struct{ r mpreg.Request }{*request}))
 
+	synctest.Wait()
 	checkOpaque(t, response)
 	checkOpaque(t, client)
 	checkOpaque(t, *client)
