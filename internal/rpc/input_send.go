@@ -55,7 +55,7 @@ type InputSender[ID any] struct {
 
 // NewInputSender returns the sender for one attempt of a call. The caller must stop it when that has ended.
 func NewInputSender[ID any](ctx context.Context, input *wire.Input, w InputWriter[ID]) *InputSender[ID] {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx) //nolint:gosec // Stop calls it
 	return &InputSender[ID]{writer: w, input: input, ctx: ctx, cancel: cancel, credit: flow.NewByteCredit()}
 }
 
