@@ -1,7 +1,9 @@
 // @ts-check
 // The list of problems. An entry keeps its place while it is being read, and remains for a while after it has ended.
 
+import { diagnose } from "./diagnose.mjs";
 import { el, show } from "./dom.mjs";
+import { recentErrors } from "./errors.mjs";
 import { clock } from "./format.mjs";
 import { isBeingRead } from "./patch.mjs";
 import { fragment } from "./scope.mjs";
@@ -9,6 +11,7 @@ import { fragment } from "./scope.mjs";
 /** @import { Problem } from "./diagnose.mjs" */
 /** @import { RecentError } from "./errors.mjs" */
 /** @import { Scope } from "./scope.mjs" */
+/** @import { Snapshot } from "./snapshot.mjs" */
 
 /** @typedef {Problem & {error?: RecentError}} Entry */
 
@@ -25,6 +28,19 @@ export class ProblemList {
 
   /** The problems that have not ended. */
   get current() { return this.entries.filter((entry) => entry.ended === undefined); }
+
+  /**
+   * Takes in the problems of a snapshot.
+   * @param {Snapshot} snapshot
+   * @param {string} [_token]
+   */
+  async update(snapshot, _token) {
+    const errors = recentErrors(snapshot);
+    this.record(diagnose(snapshot, errors), errors, Date.now());
+  }
+
+  /** Whether a current problem would quote an error message if the caller could read them. */
+  get needsMessages() { return this.current.some((problem) => problem.explains); }
 
   /**
    * @param {Problem[]} problems
