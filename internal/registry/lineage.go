@@ -1,20 +1,15 @@
 package registry
 
-import "context"
-
-// A Lineage relates an outermost call to the calls that are nested in it.
+// A Lineage is the place of a call among an outermost call and the calls that are nested in it.
 type Lineage struct {
-	Tree   uint32 // the same for all of them; 0 until the outermost call has made a request
-	Nested bool
+	Tree  uint32 // the same for all of them; 0 until the outermost call has made a request
+	Depth int    // 0 for the outermost call
 }
 
-// SetLineageFunc tells r how to find the lineage of a call. It must precede all calls.
-func (r *Registry) SetLineageFunc(f func(context.Context) Lineage) { r.lineageOf = f }
+// SameTree reports whether two different calls have the same outermost call.
+func (l Lineage) SameTree(other Lineage) bool { return l.Tree != 0 && l.Tree == other.Tree }
 
-// LineageOf returns the lineage of the call that an [ExternalFunc] runs with ctx.
-func (r *Registry) LineageOf(ctx context.Context) Lineage {
-	if r.lineageOf == nil {
-		return Lineage{}
-	}
-	return r.lineageOf(ctx)
+// A CallScope knows the lineage of a running call. It is safe for concurrent use.
+type CallScope interface {
+	Lineage() Lineage
 }

@@ -108,7 +108,7 @@ type Request struct {
 	// idempotent function may run it.
 	MayHaveRun bool `json:"-"`
 
-	// Crashes limits the workers that a forwarded command may cost.
+	// Crashes limits the workers that a forwarded or nested command may cost.
 	Crashes Crashes `json:"-" validate:"-"`
 
 	// CallerKey tells the senders of forwarded requests apart, so that the receiver can be fair to them. It may be 0.

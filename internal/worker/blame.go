@@ -1,39 +1,52 @@
 package worker
 
 import (
-	"github.com/mpreg/mpreg/internal/registry"
+	"math"
+
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// A crash decides the errors of the calls that a worker has taken with it. An outermost call shares its count with the calls
-// nested in it, as far as they run on this node, because its retry repeats them.
-type crash struct {
-	lost *rpcerr.Error // the error of an unrelated call
+// blame returns the errors of the calls that a crashed worker has taken with it, by their IDs. None of them may have been
+// finished yet. lost is the error of a call whose worker has merely disconnected.
+//
+// The crash counts against every call, except one that was waiting for a nested call while a suspect ran beside it. That
+// suspect takes the blame, and shares it only with its own callers, because their retries would repeat it.
+func blame(calls map[string]pendingCall, lost *rpcerr.Error) map[string]*rpcerr.Error {
+	waits := make(map[string]bool, len(calls))
+	callers := make(map[uint32]int)  // by tree, the least depth of the calls that wait
+	culprits := make(map[uint32]int) // by tree, the greatest depth of the suspects that do not
+	for u, c := range calls {
+		at := c.state.lineage()
+		waits[u] = c.state.awaitsNested()
+		switch {
+		case waits[u]:
+			callers[at.Tree] = min(at.Depth, depthOf(callers, at.Tree))
+		case c.crashes > 0:
+			culprits[at.Tree] = max(at.Depth, culprits[at.Tree])
+		}
+	}
 
-	calls     map[registry.Lineage]bool // on the worker
-	suspects  map[registry.Lineage]bool // on the worker
-	elsewhere map[registry.Lineage]bool // the suspects on other workers
+	counted := lost.WithCrashes(1)
+	errs := make(map[string]*rpcerr.Error, len(calls))
+	for u, c := range calls {
+		at := c.state.lineage()
+		c.state.orphaned.Store(depthOf(callers, at.Tree) < at.Depth)
+		switch {
+		case !waits[u] || len(culprits) == 0:
+			errs[u] = counted
+		case culprits[at.Tree] > at.Depth:
+			errs[u] = rpcerr.FatalCallError()
+		default:
+			errs[u] = lost
+		}
+	}
+	return errs
 }
 
-// newCrash describes the crash of w. None of its calls may have been finished yet.
-func (p *Pool) newCrash(w *Worker, calls map[string]pendingCall, lost *rpcerr.Error) *crash {
-	c := &crash{lost: lost.WithCrashes(1), calls: make(map[registry.Lineage]bool)}
-	for _, call := range calls {
-		c.calls[p.registry.LineageOf(call.ctx)] = true
+// depthOf returns the entry of a tree, or the greatest depth if it has none.
+func depthOf(depths map[uint32]int, tree uint32) int {
+	if depth, ok := depths[tree]; ok {
+		return depth
 	}
-	c.suspects, c.elsewhere = p.isolation.lineages(w)
-	return c
-}
-
-// errorOf returns the error of a call on the worker.
-func (c *crash) errorOf(call registry.Lineage) *rpcerr.Error {
-	outermost := registry.Lineage{Tree: call.Tree}
-	nested := registry.Lineage{Tree: call.Tree, Nested: true}
-	switch {
-	case !call.Nested && c.suspects[nested], call.Nested && c.elsewhere[outermost]:
-		return rpcerr.FatalCallError()
-	case call.Nested && c.calls[outermost]: // a retry could crash another worker before its cancellation arrives
-		return rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "the worker of this call and of its outermost caller has crashed")
-	}
-	return c.lost
+	return math.MaxInt
 }

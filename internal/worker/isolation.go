@@ -1,13 +1,13 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sort"
 	"sync"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -15,9 +15,6 @@ import (
 const (
 	// That is half the time to the call's deadline, or defaultIsolationWait if it has none.
 	defaultIsolationWait = time.Minute
-
-	// maxNestedWait limits it for a nested call, whose own caller may have the turn that it waits for.
-	maxNestedWait = 10 * time.Second
 
 	// More than maxIsolated suspects would take too long one at a time. Each then waits twice as long as it had run, within
 	// these limits. So the likeliest cause is still tried alone, and has time to crash its worker.
@@ -30,28 +27,41 @@ const (
 // free workers would go to any of them.
 const maxHeadStart = 50 * time.Millisecond
 
-// A suspect is a call whose worker has crashed. It fails if a second one does; see [rpcerr.MaxCrashes].
+// yieldInterval is how often a nested suspect looks for a worker whose suspects only wait for nested calls of their own.
+// Two outer calls may otherwise each hold the worker that the other one needs, on any two nodes.
+const yieldInterval = 250 * time.Millisecond
+
+// A suspect is a call whose worker has crashed, or that is nested in such a call. It fails if a second one does;
+// see [rpcerr.MaxCrashes].
 type suspect struct {
 	group   *group
 	request slotRequest
+	call    *callState
 	started time.Time // its lost attempt; zero if that was on another node
-	lineage func() registry.Lineage
-	hedges  uint64 // isolation.hedges when it began to wait
+	hedges  uint64    // isolation.hedges when it began to wait
+	passes  bool      // it may run beside calls that wait for nested ones; guarded by isolation.mu
 
 	worker   *Worker       // set on admission; nil if no worker is eligible
 	admitted chan struct{} // closed on admission
 }
 
-// isolation gives each worker one suspect at a time. Otherwise the calls that ran beside a fatal one would follow it to the
-// next worker, and fail with it. Other calls are not held up. The zero value is ready to use.
+// A hedgedAttempt is a running attempt of a hedged call.
+type hedgedAttempt struct {
+	number uint64
+	call   *callState
+}
+
+// isolation gives each worker one suspect at a time, with the calls that are nested in it. Otherwise the calls that ran beside
+// a fatal one would follow it to the next worker, and fail with it. Other calls prefer other workers, but are not held up.
+// The zero value is ready to use.
 type isolation struct {
 	mu      sync.Mutex // acquired before group.mu
 	running map[*Worker][]*suspect
 
 	// A hedged call may have lost its other attempt in the same crash as a suspect, so a suspect also waits for the hedged
 	// attempts that began before it.
-	hedged map[*Worker][]uint64 // the numbers of the running ones, in ascending order
-	hedges uint64               // the latest number
+	hedged map[*Worker][]hedgedAttempt // in ascending order
+	hedges uint64                      // the latest number
 
 	// The call that started last before a crash is its likeliest cause, so it comes first, and does not end up among those
 	// that share a worker. The node's limit on calls in flight bounds the length.
@@ -62,15 +72,18 @@ type isolation struct {
 func (i *isolation) admit(ctx context.Context, s *suspect) *rpcerr.Error {
 	s.admitted = make(chan struct{})
 	var ran time.Duration
-	if !s.started.IsZero() {
+	switch {
+	case !s.started.IsZero():
 		ran = time.Since(s.started)
+	case s.nested(): // it comes first, because its caller holds a worker
+		s.started = time.Now()
 	}
 	s.wait(ctx, min(ran/16, maxHeadStart))
 	i.enqueue(s)
-	limit := s.patience(ctx)
+	limit := patience(ctx)
 	first := min(max(2*ran, minCrowdedWait), maxCrowdedWait)
-	if ended := s.wait(ctx, min(first, limit)); !ended && !i.crowded() {
-		s.wait(ctx, limit-first)
+	if ended := i.await(ctx, s, min(first, limit)); !ended && !i.crowded() {
+		i.await(ctx, s, limit-first)
 	}
 
 	i.mu.Lock()
@@ -87,16 +100,38 @@ func (i *isolation) admit(ctx context.Context, s *suspect) *rpcerr.Error {
 	return nil
 }
 
-// patience returns how long s may wait for its turn.
-func (s *suspect) patience(ctx context.Context) time.Duration {
-	limit := defaultIsolationWait
+// patience returns how long a suspect may wait for its turn.
+func patience(ctx context.Context) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		limit = time.Until(deadline) / 2
+		return time.Until(deadline) / 2
 	}
-	if s.lineage().Nested {
-		return min(limit, maxNestedWait)
+	return defaultIsolationWait
+}
+
+func (s *suspect) nested() bool { return s.call.lineage().Depth > 0 }
+
+// await waits for the turn of s for at most d, and reports whether s was admitted or ctx is done.
+func (i *isolation) await(ctx context.Context, s *suspect, d time.Duration) (ended bool) {
+	if !s.nested() {
+		return s.wait(ctx, d)
 	}
-	return limit
+	for ; d > 0; d -= yieldInterval {
+		if ended := s.wait(ctx, min(d, yieldInterval)); ended {
+			return true
+		}
+		i.pass(s)
+	}
+	return false
+}
+
+// pass lets s run beside calls that wait for nested ones, and admits it if it has no other rivals.
+func (i *isolation) pass(s *suspect) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	s.passes = true
+	if at := slices.Index(i.waiting, s); at >= 0 && i.tryAdmit(s) {
+		i.waiting = slices.Delete(i.waiting, at, at+1)
+	}
 }
 
 // enqueue admits s, or else adds it to those that wait.
@@ -123,33 +158,25 @@ func (s *suspect) wait(ctx context.Context, d time.Duration) (ended bool) {
 	return true
 }
 
-// crowded reports whether there are more than maxIsolated suspects.
+// crowded reports whether there are more than maxIsolated suspects. Those of one tree count as one.
 func (i *isolation) crowded() bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	n := len(i.waiting)
+	n := 0
+	trees := make(map[uint32]bool)
+	count := func(suspects []*suspect) {
+		for at := 0; at < len(suspects) && n <= maxIsolated; at++ {
+			if tree := suspects[at].call.lineage().Tree; tree == 0 || !trees[tree] {
+				trees[tree] = true
+				n++
+			}
+		}
+	}
+	count(i.waiting)
 	for _, running := range i.running {
-		n += len(running)
+		count(running)
 	}
 	return n > maxIsolated
-}
-
-// lineages returns those of the suspects on w, and on the other workers.
-func (i *isolation) lineages(w *Worker) (here, elsewhere map[registry.Lineage]bool) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	here = make(map[registry.Lineage]bool)
-	elsewhere = make(map[registry.Lineage]bool)
-	for other, running := range i.running {
-		set := elsewhere
-		if other == w {
-			set = here
-		}
-		for _, s := range running {
-			set[s.lineage()] = true
-		}
-	}
-	return here, elsewhere
 }
 
 // release ends the turn of an admitted suspect.
@@ -164,18 +191,19 @@ func (i *isolation) release(s *suspect) {
 		return
 	}
 	delete(i.running, s.worker)
+	s.worker.isolating.Store(false)
 	i.admitNext()
 }
 
 // beginHedged records that w runs a hedged attempt, and returns its number for endHedged.
-func (i *isolation) beginHedged(w *Worker) uint64 {
+func (i *isolation) beginHedged(w *Worker, call *callState) uint64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.hedged == nil {
-		i.hedged = make(map[*Worker][]uint64)
+		i.hedged = make(map[*Worker][]hedgedAttempt)
 	}
 	i.hedges++
-	i.hedged[w] = append(i.hedged[w], i.hedges)
+	i.hedged[w] = append(i.hedged[w], hedgedAttempt{i.hedges, call})
 	return i.hedges
 }
 
@@ -183,7 +211,7 @@ func (i *isolation) beginHedged(w *Worker) uint64 {
 func (i *isolation) endHedged(w *Worker, number uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	at, _ := slices.BinarySearch(i.hedged[w], number)
+	at := i.hedgedBefore(w, number)
 	i.hedged[w] = slices.Delete(i.hedged[w], at, at+1)
 	if len(i.hedged[w]) == 0 {
 		delete(i.hedged, w)
@@ -191,6 +219,12 @@ func (i *isolation) endHedged(w *Worker, number uint64) {
 	if at == 0 && len(i.running[w]) == 0 {
 		i.admitNext()
 	}
+}
+
+// hedgedBefore returns how many hedged attempts on w have a lower number. The caller holds i.mu.
+func (i *isolation) hedgedBefore(w *Worker, number uint64) int {
+	n, _ := slices.BinarySearchFunc(i.hedged[w], number, func(h hedgedAttempt, n uint64) int { return cmp.Compare(h.number, n) })
+	return n
 }
 
 // admitNext admits the first suspect that need not wait any more. The caller holds i.mu.
@@ -209,8 +243,27 @@ func (i *isolation) dispatch() {
 
 // rivals returns the number of calls on w that s should not run beside. The caller holds i.mu.
 func (i *isolation) rivals(s *suspect, w *Worker) int {
-	earlier, _ := slices.BinarySearch(i.hedged[w], s.hedges+1)
-	return len(i.running[w]) + earlier
+	earlier := i.hedgedBefore(w, s.hedges+1)
+	n := len(i.running[w]) + earlier
+	if !s.nested() {
+		return n
+	}
+	for _, other := range i.running[w] {
+		if s.tolerates(other.call) {
+			n--
+		}
+	}
+	for _, other := range i.hedged[w][:earlier] {
+		if s.tolerates(other.call) {
+			n--
+		}
+	}
+	return n
+}
+
+// tolerates reports whether a nested suspect may run beside another call. See blame for one that waits.
+func (s *suspect) tolerates(other *callState) bool {
+	return s.call.lineage().SameTree(other.lineage()) || s.passes && other.awaitsNested()
 }
 
 // tryAdmit admits s unless it has rivals on all its workers, and reports whether it has. The caller holds i.mu.
@@ -254,4 +307,5 @@ func (i *isolation) assign(s *suspect, w *Worker) {
 		i.running = make(map[*Worker][]*suspect)
 	}
 	i.running[w] = append(i.running[w], s)
+	w.isolating.Store(true)
 }

@@ -85,7 +85,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 			g := p.groups[id]
 			if g == nil {
 				g = &group{
-					name: o.Function, locs: o.Locs, registry: p.registry,
+					name: o.Function, locs: o.Locs,
 					removing: &p.removing, isolation: &p.isolation, retries: p.retries, counters: &p.node.Counters,
 				}
 				p.groups[id] = g
@@ -210,14 +210,14 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
 		tooLarge = largestCall(calls)
 	}
-	var crashed *crash
+	var crashed map[string]*rpcerr.Error
 	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
-		crashed = p.newCrash(w, calls, lost)
+		crashed = blame(calls, lost)
 	}
 	for u, c := range calls {
 		switch {
 		case crashed != nil:
-			c.finish(callReply{err: crashed.errorOf(p.registry.LineageOf(c.ctx))})
+			c.finish(callReply{err: crashed[u]})
 		case u == tooLarge:
 			c.finish(callReply{err: callTooLarge(c.size)})
 		default:

@@ -189,6 +189,8 @@ func (req slotRequest) prefers(m, other *member) bool {
 		return other.worker.unresponsive.Load()
 	case req.key != 0:
 		return route.KeyWeight(m.worker.number, req.key) > route.KeyWeight(other.worker.number, req.key)
+	case m.worker.isolating.Load() != other.worker.isolating.Load():
+		return other.worker.isolating.Load()
 	default:
 		return m.worker.inFlight.Load() < other.worker.inFlight.Load()
 	}

@@ -20,9 +20,9 @@ func newTestWorker() *Worker {
 func TestDeliverOnce(t *testing.T) {
 	w := newTestWorker()
 	replies := make(chan callReply, 1)
-	u, _ := w.addCall(pendingCall{reply: replies, ctx: t.Context()})
-	if w.CallContext(u) != t.Context() {
-		t.Error("CallContext did not return the context of the pending call")
+	u, _ := w.addCall(pendingCall{reply: replies, ctx: t.Context(), state: new(callState)})
+	if parent, _ := w.BeginNested(u); parent.Context != t.Context() {
+		t.Error("BeginNested did not return the context of the pending call")
 	}
 	message := []byte("result")
 	if !w.Deliver(u, link.Binary, message) {
@@ -32,7 +32,7 @@ func TestDeliverOnce(t *testing.T) {
 	if got := string((<-replies).message); got != "result" {
 		t.Errorf("got %q, want result", got)
 	}
-	if w.Deliver(u, link.Binary, message) || w.CallContext(u) != nil {
+	if _, pending := w.BeginNested(u); pending || w.Deliver(u, link.Binary, message) {
 		t.Error("the call is still pending after its response")
 	}
 }

@@ -2,12 +2,10 @@ package clustertest_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,74 +21,6 @@ const (
 	idempotentF = `{"fun":"f","idempotent":true}`
 	plainF      = `{"fun":"f"}`
 )
-
-// fragileWorkers provide f(ms, fatal), which takes that long and then returns ms or crashes its worker.
-type fragileWorkers struct {
-	*mpregtest.Cluster
-	t       *testing.T
-	crashes atomic.Int64
-}
-
-// newFragileWorkers returns a cluster whose node i has perNode[i] workers.
-func newFragileWorkers(t *testing.T, offer string, perNode ...int) *fragileWorkers {
-	t.Helper()
-	f := &fragileWorkers{Cluster: mpregtest.NewCluster(t, len(perNode)), t: t}
-	for node, n := range perNode {
-		for range n {
-			f.start(node, offer)
-		}
-	}
-	synctest.Wait()
-	f.WaitConverged()
-	return f
-}
-
-func (f *fragileWorkers) start(node int, offer string) {
-	socket := testkit.DialWorker(f.t, f.Node(node).URL(), websocket.Dialer{NetDialContext: f.Dial})
-	socket.Notify(`{"what":"HELLO","offers":[` + offer + `]}`) // a waiting call may overtake the response
-	testkit.Must(f.t, socket.SetReadDeadline(time.Time{}))
-	alive, end := context.WithCancel(f.t.Context())
-	var running sync.WaitGroup
-	var writing sync.Mutex
-	run := func(u string, ms int, fatal bool) {
-		select {
-		case <-time.After(time.Duration(ms) * time.Millisecond):
-		case <-alive.Done():
-		}
-		writing.Lock()
-		defer writing.Unlock()
-		switch {
-		case alive.Err() != nil:
-		case fatal:
-			f.crashes.Add(1)
-			end()
-			_ = socket.Close()
-		default:
-			_ = socket.WriteJSON(map[string]any{"role": "internal-answer", "u": u, "answer": ms})
-		}
-	}
-	running.Go(func() {
-		for {
-			var ms int
-			var fatal bool
-			call := struct {
-				Role, U string
-				Args    []any
-			}{Args: []any{&ms, &fatal}}
-			if _, data, err := socket.ReadMessage(); err != nil || json.Unmarshal(data, &call) != nil {
-				return
-			}
-			if call.Role == "internal-rpc" {
-				running.Go(func() { run(call.U, ms, fatal) })
-			}
-		}
-	})
-	f.t.Cleanup(func() {
-		end()
-		_ = socket.Close()
-		running.Wait()
-	})
-}
 
 // wantBlamed fails the test unless err blames a call that has crashed two workers, and no more crash later.
 func (f *fragileWorkers) wantBlamed(err error) {
@@ -227,63 +157,6 @@ func TestRetriesWaitWhileTheyHaveTime(t *testing.T) {
 			time.AfterFunc(after, func() { f.start(0, idempotentF) })
 		}
 		f.wantSpared(4, 16_000, 15_000, mpreg.Timeout(5*time.Minute))
-	})
-}
-
-// TestNestedCallSharesCountWithCaller has workers that each provide "outer", the "f" that it calls, or both.
-func TestNestedCallSharesCountWithCaller(t *testing.T) {
-	const outer = `{"fun":"outer","idempotent":true}`
-	const both = outer + "," + idempotentF
-	run := func(name string, script func(start func(offers string) testkit.Worker, call, nest func(testkit.Worker))) {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := mpregtest.NewCluster(t, 1)
-				start := func(offers string) testkit.Worker {
-					w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
-					w.Register(offers)
-					return w
-				}
-				nest := func(w testkit.Worker) {
-					testkit.Must(t, w.WriteMessage(websocket.TextMessage,
-						fmt.Appendf(nil, `{"role":"rpc","u":"1","on_behalf_of":%q,"cmds":[{"name":"f","fun":"f"}]}`, w.NextCall().U)))
-				}
-				result := make(chan error, 1)
-				script(start, func(w testkit.Worker) {
-					go func() {
-						_, err := c.Client().With(mpreg.Timeout(time.Second)).Call(t.Context(), "outer")
-						result <- err
-					}()
-					nest(w)
-				}, nest)
-				if err := <-result; !errors.Is(err, mpreg.Internal) || !strings.Contains(err.Error(), "likely cause") {
-					t.Errorf("got %v", err)
-				}
-			})
-		})
-	}
-	run("the second crash takes the caller", func(start func(string) testkit.Worker, call, _ func(testkit.Worker)) {
-		caller, first := start(outer), start(idempotentF)
-		call(caller)
-		first.NextCall()
-		caller.Register(idempotentF)
-		_ = first.Close()
-		caller.NextCall()
-		start(both)
-		_ = caller.Close()
-	})
-	run("the first crash takes the caller", func(start func(string) testkit.Worker, call, nest func(testkit.Worker)) {
-		first := start(both)
-		call(first)
-		first.NextCall()
-		caller, second := start(outer), start(idempotentF)
-		_ = first.Close()
-		nest(caller)
-		second.NextCall()
-		start(idempotentF)
-		_ = second.Close()
-		var response struct{ Error json.RawMessage }
-		testkit.Must(caller.T, caller.ReadJSON(&response))
-		caller.RespondError(testkit.WorkerCall{U: "w1"}, string(response.Error))
 	})
 }
 

@@ -11,7 +11,8 @@ import (
 
 // A command may cost [rpcerr.MaxCrashes] workers. Its coordinator adds up the crashes that failed attempts report, and each
 // attempt carries the sum, because the worker's node retries too. The sum outlasts a dispatch, for a graph may repeat that,
-// and even the request, which an idempotent client sends again.
+// and even the request, which an idempotent client sends again. A nested request starts from the sum of its parent call, whose
+// retry repeats it.
 
 // crashCounts holds the sums of a request by the names of its commands and elements. It is safe for concurrent use.
 type crashCounts struct {
@@ -40,10 +41,13 @@ func (c *crashCounts) add(command string, n int) {
 
 // crashes returns what the next attempt of c has to know about the others.
 func (c *call) crashes() wire.Crashes {
-	crashes := c.request.job.Request.Crashes // as a relay has received them
-	crashes.Count += uint8(c.request.crashes.of(c.command.Name))
-	crashes.Hedged = crashes.Hedged || c.hedged
-	return crashes
+	r := c.request
+	return wire.Crashes{Count: r.crashCount(c.command.Name), Hedged: c.hedged || r.job.Request.Crashes.Hedged}
+}
+
+// crashCount returns the sum of a command, with the count that the request has from its coordinator or its parent call.
+func (r *Request) crashCount(command string) uint8 {
+	return r.job.Request.Crashes.Count + uint8(r.crashes.of(command))
 }
 
 // mustStop reports whether c is a forwarded hedged attempt that has had its crash.
@@ -98,4 +102,8 @@ func (r *Request) inheritCrashes() {
 	}
 }
 
-func (r *Request) mayBeResent() bool { return !r.hints.SentOnce && r.job.Origin.Node == "" }
+// mayBeResent reports whether sums are kept for the request's client. One that has a count of its own fails with its first
+// crash, and is not sent again.
+func (r *Request) mayBeResent() bool {
+	return !r.hints.SentOnce && r.job.Origin.Node == "" && r.job.Request.Crashes.Count == 0
+}

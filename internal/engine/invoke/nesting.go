@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/redact"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/tracing"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -17,6 +18,14 @@ func NestingOf(ctx context.Context) *wire.Nesting {
 		return s.innerNesting()
 	}
 	return nil
+}
+
+// Lineage implements [registry.CallScope].
+func (s *Scope) Lineage() registry.Lineage {
+	if s.nesting == nil {
+		return registry.Lineage{Tree: s.tree.Load()}
+	}
+	return registry.Lineage{Tree: s.nesting.Tree, Depth: s.nesting.Depth()}
 }
 
 // innerNesting returns the nesting of a request that the call makes. Work that a function leaves behind starts anew,

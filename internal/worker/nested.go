@@ -1,0 +1,59 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/registry"
+)
+
+// orphanWait delays the retry of a call whose caller may have been lost in the same crash. Its cancellation is then on
+// the way, perhaps through other nodes, and a retry could crash a worker for nothing.
+const orphanWait = time.Second
+
+// A Parent is a worker's call, on behalf of which the worker makes a request.
+type Parent struct {
+	Context context.Context
+	Crashes uint8 // of its earlier attempts, which count against its nested calls too
+
+	state *callState
+}
+
+// BeginNested returns the call with the id u, and reports whether the worker is running it. If so, the caller must call
+// [Parent.EndNested] when the request has finished.
+func (w *Worker) BeginNested(u string) (Parent, bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	c, ok := w.calls[u]
+	if !ok {
+		return Parent{}, false
+	}
+	c.state.nested.Add(1)
+	return Parent{Context: c.ctx, Crashes: c.crashes, state: c.state}, true
+}
+
+// EndNested undoes [Worker.BeginNested].
+func (p Parent) EndNested() { p.state.nested.Add(-1) }
+
+// awaitsNested reports whether a request on behalf of the call is running.
+func (c *callState) awaitsNested() bool { return c.nested.Load() > 0 }
+
+func (c *callState) lineage() registry.Lineage {
+	if c.Scope == nil {
+		return registry.Lineage{}
+	}
+	return c.Scope.Lineage()
+}
+
+// awaitCancellation waits for at most orphanWait, if the call's caller may have been lost with its latest attempt.
+func (c *callState) awaitCancellation(ctx context.Context) {
+	if !c.orphaned.Swap(false) {
+		return
+	}
+	timer := time.NewTimer(orphanWait)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+}

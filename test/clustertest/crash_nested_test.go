@@ -1,0 +1,140 @@
+package clustertest_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// TestNestedCallSharesCountWithCaller has workers that each provide "outer", the "f" that it calls, or both.
+func TestNestedCallSharesCountWithCaller(t *testing.T) {
+	const outer = `{"fun":"outer","idempotent":true}`
+	const both = outer + "," + idempotentF
+	run := func(name string, script func(start func(offers string) testkit.Worker, call, nest func(testkit.Worker))) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 1)
+				start := func(offers string) testkit.Worker {
+					w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
+					w.Register(offers)
+					return w
+				}
+				nest := func(w testkit.Worker) {
+					testkit.Must(t, w.WriteMessage(websocket.TextMessage,
+						fmt.Appendf(nil, `{"role":"rpc","u":"1","on_behalf_of":%q,"cmds":[{"name":"f","fun":"f"}]}`, w.NextCall().U)))
+				}
+				result := make(chan error, 1)
+				script(start, func(w testkit.Worker) {
+					go func() {
+						_, err := c.Client().With(mpreg.Timeout(time.Second)).Call(t.Context(), "outer")
+						result <- err
+					}()
+					nest(w)
+				}, nest)
+				if err := <-result; !errors.Is(err, mpreg.Internal) || !strings.Contains(err.Error(), "likely cause") {
+					t.Errorf("got %v", err)
+				}
+			})
+		})
+	}
+	run("the second crash takes the caller", func(start func(string) testkit.Worker, call, _ func(testkit.Worker)) {
+		caller, first := start(outer), start(idempotentF)
+		call(caller)
+		first.NextCall()
+		caller.Register(idempotentF)
+		_ = first.Close()
+		caller.NextCall()
+		start(both)
+		_ = caller.Close()
+	})
+	run("the first crash takes the caller", func(start func(string) testkit.Worker, call, nest func(testkit.Worker)) {
+		first := start(both)
+		call(first)
+		first.NextCall()
+		caller, second := start(outer), start(idempotentF)
+		_ = first.Close()
+		nest(caller)
+		second.NextCall()
+		start(idempotentF)
+		_ = second.Close()
+		var response struct{ Error json.RawMessage }
+		testkit.Must(caller.T, caller.ReadJSON(&response))
+		caller.RespondError(testkit.WorkerCall{U: "w1"}, string(response.Error))
+	})
+}
+
+// TestFatalNestedCallCostsTwoWorkers spreads chains of nested calls over random nodes and workers. One chain ends in a fatal
+// call, and the others must succeed without a long wait.
+func TestFatalNestedCallCostsTwoWorkers(t *testing.T) {
+	for seed := range uint64(40) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				random := rand.New(rand.NewPCG(seed, 0))
+				f := newNestedWorkers(t, random)
+				path := [][]any{{"f"}, {"middle", "f"}, {"go", "f"}}[random.IntN(3)]
+				client := f.Node(0).Client().With(mpreg.Timeout(10 * time.Minute))
+				call := func(ms int, fatal bool) (int, error) {
+					return mpreg.Call[int](t.Context(), client, "outer", append([]any{ms, fatal}, path...)...)
+				}
+				start := time.Now()
+				var calls sync.WaitGroup
+				for range 5 {
+					calls.Go(func() {
+						if got, err := call(400, false); got != 400 {
+							t.Errorf("an innocent call failed: %v", err)
+						}
+					})
+				}
+				testkit.Pass(50 * time.Millisecond)
+				_, err := call(50, true)
+				calls.Wait()
+				if took := time.Since(start); took > 8*time.Second { // on the fake clock
+					t.Errorf("the calls took %v", took)
+				}
+				testkit.Pass(time.Minute)
+				if n := f.crashes.Load(); n != 2 || !errors.Is(err, mpreg.Internal) || !strings.Contains(err.Error(), "likely cause") {
+					t.Errorf("%d workers crashed; the call returned %v", n, err)
+				}
+			})
+		})
+	}
+}
+
+// newNestedWorkers returns a cluster in which at least three workers provide each of "outer", "middle" and "f". Its last node
+// provides "go", which passes its arguments to a nested call.
+func newNestedWorkers(t *testing.T, random *rand.Rand) *fragileWorkers {
+	t.Helper()
+	nodes := 2 + random.IntN(3)
+	latency := time.Duration(random.IntN(3)) * 10 * time.Millisecond
+	f := &fragileWorkers{Cluster: mpregtest.NewCluster(t, nodes, mpregtest.Latency(latency)), t: t, restart: 100 * time.Millisecond}
+	offers := make([][]string, 3+random.IntN(3))
+	for _, function := range []string{"outer", "middle", "f"} {
+		for _, worker := range random.Perm(len(offers))[:3] {
+			offers[worker] = append(offers[worker], fmt.Sprintf(`{"fun":%q,"idempotent":true}`, function))
+		}
+	}
+	for _, list := range offers {
+		if len(list) > 0 {
+			f.start(random.IntN(nodes), strings.Join(list, ","))
+		}
+	}
+	testkit.Must(t, f.Node(nodes-1).Server().Register("go", func(ctx context.Context, ms int, fatal bool, next string) (int, error) {
+		return mpreg.Call[int](ctx, mpreg.FromContext(ctx), next, ms, fatal)
+	}))
+	synctest.Wait()
+	f.WaitConverged()
+	return f
+}
