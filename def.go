@@ -72,7 +72,8 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 // The error joins one *[Error] for each problem. A difference has the code [InvalidArgument] and a
 // path such as "args[1].number" in the detail "field". The detail "nodes" is a []string of the
 // providers that have it, and Node is the first. A provider that cannot be asked has the code of
-// that failure. If there is no provider, the code is [NotFound].
+// that failure. If there is no provider, the code is [NotFound],
+// or [Unavailable] if mpreg.providers reports that a worker is restarting.
 func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	name, t := string(d), reflect.TypeFor[F]()
 	if stubOf(t) == nil {
@@ -95,7 +96,7 @@ func (c *Client) check(ctx context.Context, fn string, want *contract.Contract) 
 		return err
 	}
 	if len(reports) == 0 {
-		return c.noProvider(fn)
+		return c.noProvider(ctx, c.inquirer(), fn)
 	}
 	var found []incompatibility
 	var unchecked []error
@@ -153,12 +154,17 @@ func uncheckedError(err error) *Error {
 	return newError(code, ExecutedNo, "cannot check the provider: %s", cause.Message)
 }
 
-// describeProviders asks each node that calls of fn through c can reach for its descriptions of fn.
-func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.Report, error) {
-	ask := &Client{core: c.core, call: callOptions{
+// inquirer returns a client for built-in functions that has the credentials and the timeout of c.
+func (c *Client) inquirer() *Client {
+	return &Client{core: c.core, call: callOptions{
 		timeout: c.call.timeout, headers: c.call.headers, clusterID: c.call.clusterID, wait: c.call.wait,
 		idempotent: true, anyNode: true, codec: codec.JSON{},
 	}}
+}
+
+// describeProviders asks each node that calls of fn through c can reach for its descriptions of fn.
+func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.Report, error) {
+	ask := c.inquirer()
 	members, err := Call[[]contract.Member](ctx, ask, "mpreg.peers")
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package protocoltest_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -30,15 +31,17 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 		if _, err := s.Client().With(mpreg.At("shard=2")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 			t.Errorf("with a loc that the worker never had: %v", err)
 		}
-		for _, err := range s.Client().CallAll(t.Context(), "f") {
-			if e := testkit.AsError(t, err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("CallAll: %v", e)
-			}
-		}
+		wantNoProvider(t, s.Client(), mpreg.Unavailable)
+		wantNoProvider(t, s.Client().With(mpreg.At("shard=1"), mpreg.AllLocs()), mpreg.Unavailable)
+		wantNoProvider(t, s.Client().With(mpreg.OnNode(host.Name())), mpreg.Unavailable)
+		wantNoProvider(t, s.Client().With(mpreg.At("shard=2")), mpreg.NotFound)
+		wantNoProvider(t, s.Client().With(mpreg.OnNode(other.Name())), mpreg.NotFound)
 	}
+	testkit.Must(t, other.Register("f", func() {}, "elsewhere"))
+	wantNoProvider(t, other.Client().With(mpreg.At("shard=1")), mpreg.Unavailable)
 
 	var graph mpreg.Request
-	graph.Add("f", graph.Add("f").AtEach("shard=*"))
+	graph.Add("f", graph.Add("f").AtEach("shard=*")).At("shard=1")
 	waiting := testkit.Later(func() (*mpreg.Response, error) { return other.Client().Do(t.Context(), &graph) })
 	w = testkit.DialWorker(t, url, showing(token))
 	w.Register(`{"fun":"f","locs":["shard=1"]}`)
@@ -50,6 +53,20 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 			_, err := s.Client().Call(t.Context(), "dropped")
 			return errors.Is(err, mpreg.NotFound)
 		})
+	}
+}
+
+// wantNoProvider checks the error of the operations that look up the providers of f first.
+func wantNoProvider(t *testing.T, c *mpreg.Client, want mpreg.Code) {
+	t.Helper()
+	errs := map[string]error{"Check": mpreg.Def[func(context.Context) error]("f").Check(t.Context(), c), "CallAll": nil}
+	for _, err := range c.CallAll(t.Context(), "f") {
+		errs["CallAll"] = err
+	}
+	for operation, err := range errs {
+		if e := testkit.AsError(t, err); e.Code != want || e.Executed != mpreg.ExecutedNo {
+			t.Errorf("%s: got %v, want %v", operation, e, want)
+		}
 	}
 }
 
