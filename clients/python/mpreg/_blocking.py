@@ -122,7 +122,8 @@ class BlockingRequest(Graph):
             raise RuntimeError("a blocking call would block its own connection; await the async client here")
         inbox = _Inbox()
         window = Window() if interrupt else None
-        exchange = Exchange(self._message(), self._options, window, self._upload(None))
+        upload = self._upload(None)
+        exchange = Exchange(self._message(), self._options, window, upload)
         exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
         if window:
             exchange.on_item = functools.partial(inbox.put, _Kind.ITEM)
@@ -148,6 +149,8 @@ class BlockingRequest(Graph):
         finally:
             if not inbox.forked:
                 cancel()
+                if upload and not runs_here(loop) and not sys.is_finalizing():  # where a dropped stream may be closed
+                    upload.take_back()
         if not window:
             yield response
 

@@ -87,7 +87,8 @@ class Request(Graph):
     async def _stream(self, interrupt: Interrupt) -> AsyncGenerator[Any, None]:
         window = Window()
         here = asyncio.get_running_loop()
-        exchange = Exchange(self._message(), self._options, window, self._upload(here))
+        upload = self._upload(here)
+        exchange = Exchange(self._message(), self._options, window, upload)
         loop = self._client.loop_for(here)
         items: asyncio.Queue[Any] = asyncio.Queue()  # bounded by the stream's window
         exchange.on_item = items.put_nowait if loop is here else functools.partial(post, here, items.put_nowait)
@@ -109,12 +110,15 @@ class Request(Graph):
             outcome(response)
         finally:
             abandon(response)
+            if upload:
+                await upload.take_back_async()
 
     async def _execute(self) -> Message:
         here = asyncio.get_running_loop()
-        exchange = Exchange(self._message(), self._options, upload=self._upload(here))
+        upload = self._upload(here)
+        exchange = Exchange(self._message(), self._options, upload=upload)
         loop = self._client.loop_for(here)
-        if loop is here and self._options.on_event is None:
+        if loop is here and self._options.on_event is None and upload is None:
             return await self._client.execute(exchange)
         response = self._start(exchange, loop)
         try:
@@ -122,6 +126,8 @@ class Request(Graph):
             return outcome(response)
         finally:
             abandon(response)
+            if upload:
+                await upload.take_back_async()
 
     def _start(self, exchange: Exchange, loop: asyncio.AbstractEventLoop) -> asyncio.Future[Message]:
         """Starts a request in loop, and has its events handled in the running one."""

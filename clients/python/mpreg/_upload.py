@@ -20,8 +20,10 @@ from ._outbox import Outbox
 from ._reading import Reading, current_reading, forget_unused
 from ._streams import Stream
 from ._values import Encoded, encode, encode_input, snapshot
+from ._wakeup import Wakeup
 
 _FORGET_DELAY = 1.0  # seconds after a call by which its caller has usually dropped the source
+FILE_GRACE = 2.0  # seconds that a call waits for the last read of a seekable file, which may be on a stalled mount
 
 _tasks: set[asyncio.Task[None]] = set()  # asyncio keeps only weak references to tasks
 
@@ -29,7 +31,7 @@ _tasks: set[asyncio.Task[None]] = set()  # asyncio keeps only weak references to
 class Upload:
     """Sends one source. An async source is read by a task, and any other by a thread, because it may block.
 
-    The caller's thread creates it, and the connection's loop calls its methods.
+    The caller creates it and takes it back. The connection's loop calls its other methods.
     """
 
     def __init__(self, source: object, caller: asyncio.AbstractEventLoop | None) -> None:
@@ -41,6 +43,9 @@ class Upload:
         self._sender: _Sender | None = None
         self._task: asyncio.Task[None] | None = None
         self._seekable = False
+        self._taken_back = False
+        self._holds_file = False  # the reader may still move or record the position of a file
+        self._wakeup = Wakeup()
 
     @property
     def started(self) -> bool:
@@ -50,6 +55,10 @@ class Upload:
     def start(self, connection: Connection, u: str, attach: bool, on_failure: Callable[[BaseException], None]) -> None:
         """Begins to read the source. on_failure runs in the connection's loop."""
         self._sender = sender = _Sender(connection, u, attach, on_failure)
+        self._holds_file = _is_file(self._source)  # before the check, since take_back may run in another thread
+        if self._taken_back:
+            self._release_file()
+            return
         if self._is_one_shot():
             self._reading.claim(self._source)
         self._context.run(current_reading.set, self._reading)
@@ -77,6 +86,19 @@ class Upload:
         elif isinstance(self._items, AsyncIterable) and self._caller is not None:
             post(self._caller, self._cancel_task, self._sender)
 
+    def take_back(self) -> None:
+        """Waits for the reader to leave a seekable file, so that the program can seek. The call must be ending."""
+        self._taken_back = True
+        self._wakeup.wait(lambda: not self._holds_file, FILE_GRACE)
+
+    async def take_back_async(self) -> None:
+        self._taken_back = True
+        await self._wakeup.wait_async(lambda: not self._holds_file, FILE_GRACE)
+
+    def _release_file(self) -> None:
+        self._holds_file = False
+        self._wakeup.notify()
+
     def _is_one_shot(self) -> bool:
         return isinstance(self._source, Iterator | AsyncIterator) or _is_file(self._source)
 
@@ -85,10 +107,13 @@ class Upload:
             try:
                 if _files.position(self._source) is not None:
                     self._reading.wait_for_file()
+                else:
+                    self._release_file()
                 self._reading.begin(_files.position(self._source))
                 sender.send(items)
             finally:
                 self._reading.finish(_files.position(self._source))
+                self._release_file()
 
     async def _read_async(self, sender: _Sender, source: AsyncIterable[Any]) -> None:
         with sender.reporting_failure():
@@ -99,10 +124,13 @@ class Upload:
                 self._seekable = await _files.position_async(self._source) is not None
                 if self._seekable:
                     await self._reading.wait_for_file_async()
+                else:
+                    self._release_file()
                 self._reading.begin(await _files.position_async(self._source))
                 await sender.send_async(items)
             finally:
                 self._reading.finish(await _files.position_async(self._source))
+                self._release_file()
 
     def _start_task(self, sender: _Sender, items: AsyncIterable[Any]) -> None:
         self._task = asyncio.create_task(self._read_async(sender, items))

@@ -18,7 +18,7 @@ import weakref
 from unittest import mock
 
 import mpreg
-from mpreg import _reading
+from mpreg import _reading, _upload
 from tests.fakenode import PATIENCE, AsyncCase, draining, echo, failing, ignore
 
 REQUEST_ID = contextvars.ContextVar("request ID")
@@ -215,6 +215,65 @@ with sys.stdin.buffer as pipe:
             source = Restarting()
             self.assertEqual([await call("f", source), await call("f", source)], [[1, 2], [1, 2]])
 
+    @mock.patch.object(_upload, "FILE_GRACE", PATIENCE)
+    async def test_file_can_be_sent_again_however_the_call_ends(self):
+        class SlowFile(io.BytesIO):
+            def stalls(self):
+                if self.tell() and not released.is_set():
+                    waiting.set()
+                    return True
+                return False
+
+            def read(self, size):
+                if self.stalls():
+                    released.wait(PATIENCE)
+                return super().read(size)
+
+        class AsyncSlowFile(SlowFile):
+            async def read(self, size):
+                if self.stalls():
+                    await is_set(released)
+                return io.BytesIO.read(self, size)
+
+        async def stream(*args):
+            return [item async for item in cluster.stream(*args)]
+
+        def take_back(upload):
+            ending.set()
+            return original["take_back"](upload)
+
+        def take_back_async(upload):
+            ending.set()
+            return original["take_back_async"](upload)
+
+        original = dict(vars(_upload.Upload))
+        node, data = self.node(ignore), os.urandom(200_000)
+        cluster, collector = self.cluster(node), self.cluster(self.node(collecting()))
+        call, blocking = self.callers(node)
+        endings = [(call, "succeed"), (call, "fail"), (call, "cancel"), (stream, "fail"), (stream, "cancel")]
+        endings += [(blocking, "succeed"), (blocking, "fail")]
+        for (start, how), kind in itertools.product(endings, (SlowFile, AsyncSlowFile)):
+            waiting, ending, released, file = threading.Event(), threading.Event(), threading.Event(), kind(data)
+            with mock.patch.multiple(_upload.Upload, take_back=take_back, take_back_async=take_back_async):
+                task = asyncio.create_task(start("f", file))
+                peer, request = await node.next()
+                pull(peer, request, len(data))
+                self.assertTrue(await is_set(waiting))
+                if how == "cancel":
+                    task.cancel()
+                elif how == "fail":
+                    failing(mpreg.FAILED, executed="yes")(peer, request)
+                else:
+                    peer.respond(request, {"f": None})
+                self.assertTrue(await is_set(ending))
+            self.assertEqual(await collector.call("f", iter([])), [])  # a round trip
+            self.assertFalse(task.done(), "the call has returned while its file is being read")
+            released.set()
+            await asyncio.gather(task, return_exceptions=True)
+            file.seek(0)
+            self.assertEqual(b"".join(map(base64.b64decode, await collector.call("f", file))), data)
+
+    @mock.patch.object(_upload, "FILE_GRACE", 0)
     async def test_late_read_of_an_earlier_call_is_noticed(self):
         class SlowFile(io.BytesIO):
             def read(self, size):
