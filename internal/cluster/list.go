@@ -24,6 +24,10 @@ type MemberInfo struct {
 	Functions   []registry.FunctionInfo `json:"functions"`
 	Version     uint64                  `json:"version"`
 	Load        *uint64                 `json:"load,omitempty"`
+
+	RecentCrashes   int                  `json:"recent_crashes,omitempty"`
+	Certificates    map[string]time.Time `json:"certificates,omitempty"`
+	CertificatesDue map[string]time.Time `json:"certificates_due,omitempty"`
 }
 
 // MemberState mirrors mpreg.MemberState.
