@@ -118,6 +118,27 @@ func TestNames(t *testing.T) {
 	}
 }
 
+// TestBuiltins checks that reserved names never share a label with the application's functions, or use one up.
+func TestBuiltins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var metrics *prometheus.Registry
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			metrics = register(t, s, mpregprom.MaxFunctions(1))
+			return s.Register("a", func(int) {})
+		}))
+		client := c.Client()
+		for _, name := range []string{"echo", "a", "echos", "mpreg.future", "mpreg.other"} {
+			_, _ = client.Call(t.Context(), name, 1)
+			synctest.Wait()
+		}
+		_, _ = client.With(mpreg.At("nowhere")).Call(t.Context(), "mpreg.status")
+		synctest.Wait()
+		expectLines(t, metrics, "calls_total", "calls_total{a ok local} 1", "calls_total{echo ok local} 1",
+			"calls_total{echos ok local} 1", "calls_total{mpreg.other not_found local} 3")
+		expectLines(t, metrics, "call_errors_total")
+	})
+}
+
 // TestBounds checks that label cardinality is bounded for functions and error codes.
 func TestBounds(t *testing.T) {
 	s := testkit.Serve(t, mpreg.Config{})
