@@ -131,7 +131,7 @@ func (r *tokenReader) read(ctx context.Context, log *slog.Logger, token string) 
 		return err
 	})
 	if err != nil {
-		return nil, 0, err
+		return nil, 0, r.explain(err, token)
 	}
 	expires, err := found.GetExpirationTime()
 	if err != nil {

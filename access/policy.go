@@ -24,7 +24,10 @@ type policy struct {
 // Flaw has a [textfile.Source] warn about p when it is reloaded.
 func (p *policy) Flaw() error { return p.flaw }
 
-var errNoEntry = errors.New("the token's claims match no caller")
+var (
+	errNoEntry  = errors.New("the token's claims match no caller")
+	errNoIssuer = errors.New("the token is a JWT, but there is no [jwt] table")
+)
 
 // known is an authenticated caller.
 type known struct {
@@ -41,6 +44,10 @@ func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, c
 			return known{caller: c}, nil
 		}
 		if p.jwt == nil {
+			if found, ok := unverifiedClaims(token); ok {
+				return known{}, fmt.Errorf("%w in %s (iss is %s; aud is %s)",
+					errNoIssuer, p.name, quoteClaim(found["iss"]), quoteAudience(found["aud"]))
+			}
 			return known{}, fmt.Errorf("no caller in %s has this token", p.name)
 		}
 		claims, until, err := p.jwt.read(ctx, log, token)
@@ -52,7 +59,7 @@ func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, c
 				return known{c, claims.texts(), until}, nil
 			}
 		}
-		return known{}, fmt.Errorf("subject %.128q: %w in %s", claims.texts()["sub"], errNoEntry, p.name)
+		return known{}, p.jwt.explain(fmt.Errorf("subject %.128q: %w in %s", claims.texts()["sub"], errNoEntry, p.name), token)
 	}
 	if certificate == nil {
 		return known{}, errors.New("no token or client certificate presented")
