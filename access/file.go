@@ -51,13 +51,17 @@ type hash [sha256.Size]byte
 
 // loader returns a function that loads successive versions of the named file. It is not safe for
 // concurrent use. An unusable key or CA file fails only the first load: later it must not delay the
-// removal of a caller.
+// removal of a caller. A blank file fails every load but the first: it is what a full disk or a failed
+// template leaves behind, and would lock out every caller.
 func loader(name string) func() (*policy, error) {
 	var previous *policy
 	return func() (*policy, error) {
 		p, err := read(name)
 		if p == nil || err != nil && previous == nil {
 			return nil, err
+		}
+		if p.blank && previous != nil {
+			return nil, fmt.Errorf("%s is empty; to revoke all access, write caller = [] to it", name)
 		}
 		p.flaw = errors.Join(p.flaw, err)
 		if previous != nil {
@@ -80,6 +84,7 @@ func read(name string) (*policy, error) {
 		return nil, fmt.Errorf("%s: %w", name, cmp.Or(textfile.CheckUTF8(text), explained(err)))
 	}
 	p := &policy{name: name, audit: newPatterns(d.Audit), byName: make(map[string]*caller), byToken: make(map[hash]*caller)}
+	p.blank = len(bytes.TrimSpace(text)) == 0
 	for i := range d.Caller {
 		c := &d.Caller[i]
 		if err := p.add(c); err != nil {

@@ -19,6 +19,7 @@ type policy struct {
 	byToken map[hash]*caller // the time of a lookup can reveal only something about a hash, not about a token
 	jwt     *tokenReader     // nil if the file has no [jwt]
 	flaw    error            // why some settings are not in effect
+	blank   bool             // the file has not even a comment
 }
 
 // Flaw has a [textfile.Source] warn about p when it is reloaded.

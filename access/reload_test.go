@@ -64,3 +64,24 @@ func TestReloadWithBrokenCA(t *testing.T) {
 		c.expect(c.token("a"), "retry", 0) // the fetch fails before it dials
 	})
 }
+
+func TestReloadOfBlankFile(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		for _, blank := range []string{"", " \r\n\t\n", "\ufeff", "\xff\xfe\r\x00\n\x00"} {
+			c.rewrite(blank)
+			c.expect("static", "valid", 0)
+			if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "is empty; to revoke all access") {
+				t.Errorf("log after %q: %q", blank, lines)
+			}
+			if _, err := Open(c.name); err != nil { // as in released versions
+				t.Errorf("cannot start with %q: %v", blank, err)
+			}
+		}
+		for _, deliberate := range []string{"caller = []", "# nobody"} {
+			c.rewrite(c.accessFile(""))
+			c.expect("static", "valid", 0)
+			c.rewrite(deliberate)
+			c.expect("static", "invalid", 0)
+		}
+	})
+}

@@ -320,7 +320,7 @@ func TestReloadKeepsCache(t *testing.T) {
 		c.intercept(c.policy().jwt.remote().provider)
 		c.publish("b")
 		c.expect(c.token("a"), "invalid", 0)
-		c.rewrite("")
+		c.rewrite("caller = []")
 		testkit.Pass(time.Hour)
 		c.expectFetches(1)
 		if n := c.count("/other"); n != 1 {
