@@ -144,6 +144,8 @@ func TestInvalidFiles(t *testing.T) {
 		entry + "certificate = \"a\"\nrate = -1":                        "must not be negative",
 		entry + "certificate = \"a\"\n" + entry + "certificate = \"b\"": "duplicate caller name",
 		entry + "claims = {sub = \"a\"}":                                "require a [jwt] table",
+		entry + "certificate = \"a\"\nwithout_audience = true":          "all the issuer's applications",
+		entry + "claims = {sub = \"*\"}\nwithout_audience = true":       "all the issuer's applications",
 		"token = \"secret":                                              "line 1",
 		"[jwt]\nissuer = \"a\"":                                         "are all required",
 	} {

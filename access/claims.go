@@ -29,6 +29,12 @@ func (c claims) lookup(path string) any {
 	return nil
 }
 
+// hasAudience reports whether c has an aud claim, even an empty or malformed one.
+func (c claims) hasAudience() bool {
+	_, ok := c["aud"]
+	return ok
+}
+
 // texts returns the string-valued claims, for [mpreg.Identity.Claims].
 func (c claims) texts() map[string]string {
 	texts := make(map[string]string)
@@ -100,6 +106,14 @@ func (r *claimRules) add(path string, value any) error {
 		*r = append(*r, claimRule{path, want})
 	}
 	return nil
+}
+
+// restrictive reports whether a rule requires more than that a claim exists.
+func (r claimRules) restrictive() bool {
+	return slices.ContainsFunc(r, func(rule claimRule) bool {
+		pattern, ok := rule.want.(string)
+		return !ok || strings.Trim(pattern, "*") != ""
+	})
 }
 
 // match reports whether c satisfies every rule. Without rules, no token matches.

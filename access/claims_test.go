@@ -3,6 +3,7 @@ package access
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -108,4 +109,47 @@ func TestInvalidClaimRules(t *testing.T) {
 			t.Errorf("%s: %v", value, err)
 		}
 	}
+}
+
+func TestWithoutAudience(t *testing.T) {
+	const machine = "[[caller]]\nname = 'machine'\nclaims = { client_id = 'export' }\nwithout_audience = true\n"
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		identify := func(key string, changes map[string]any) string {
+			all := map[string]any{"aud": nil, "client_id": "export"}
+			maps.Copy(all, changes)
+			found, err := c.policy().identify(c.ctx, testkit.Quiet, signJWT(t, "EdDSA", signingKey(key), "a", c.issuer, all), nil)
+			if err != nil {
+				return ""
+			}
+			return found.Name
+		}
+		c.rewrite(c.accessFile("") + machine)
+		for _, test := range []struct {
+			changes map[string]any
+			want    string
+		}{
+			{nil, "machine"}, // although the entry for every sub comes first
+			{map[string]any{"aud": "mpreg"}, "users"},
+			{map[string]any{"aud": "mpreg", "sub": nil}, "machine"},
+			{map[string]any{"client_id": "other"}, ""},
+			{map[string]any{"aud": "other"}, ""},
+			{map[string]any{"aud": ""}, ""},
+			{map[string]any{"aud": []string{}}, ""},
+			{map[string]any{"aud": 7}, ""},
+			{map[string]any{"iss": "other"}, ""},
+			{map[string]any{"exp": 1}, ""},
+			{map[string]any{"exp": nil}, ""},
+		} {
+			if got := identify("a", test.changes); got != test.want {
+				t.Errorf("%v: got caller %q, want %q", test.changes, got, test.want)
+			}
+		}
+		if got := identify("forged", nil); got != "" {
+			t.Errorf("a forged token is caller %q", got)
+		}
+		c.rewrite(c.accessFile("") + strings.Replace(machine, "true", "false", 1))
+		if got := identify("a", nil); got != "" {
+			t.Errorf("without the rule, the token is caller %q", got)
+		}
+	})
 }

@@ -33,6 +33,8 @@ type caller struct {
 	Certificate string         `toml:"certificate"`
 	Claims      map[string]any `toml:"claims"`
 
+	WithoutAudience bool `toml:"without_audience"` // Claims also match a JWT that has no aud
+
 	Call  []string `toml:"call"`
 	At    []string `toml:"at"`
 	Rate  float64  `toml:"rate"`
@@ -105,6 +107,7 @@ func read(name string) (*policy, error) {
 	if p.jwt == nil {
 		return nil, err
 	}
+	p.jwt.audienceOptional = slices.ContainsFunc(p.callers, func(c *caller) bool { return c.WithoutAudience })
 	return p, err
 }
 
@@ -146,6 +149,8 @@ var settings = map[string]map[string]string{
 		"burst":       "a whole number of calls, such as 10",
 		"offer":       "true or false",
 		"node":        "true or false",
+
+		"without_audience": "true or false",
 	},
 	"jwt": {
 		"issuer":   "a string",
@@ -203,6 +208,8 @@ func (p *policy) add(c *caller) error {
 	switch {
 	case len(c.tokens) == 0 && c.Certificate == "" && len(c.rules) == 0:
 		return errors.New("one of token, certificate or claims is required")
+	case c.WithoutAudience && !c.rules.restrictive():
+		return errors.New(`without_audience would accept the tokens of all the issuer's applications: name one, as in claims = { client_id = "…" }`)
 	case c.Rate < 0 || c.Burst < 0:
 		return errors.New("rate and burst must not be negative")
 	case c.Burst > 0 && c.Rate == 0:

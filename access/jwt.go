@@ -24,10 +24,11 @@ type issuer struct {
 
 // tokenReader verifies JWTs.
 type tokenReader struct {
-	settings  issuer
-	parser    *jwt.Parser
-	validator *jwt.Validator // the parser's checks of the claims
-	keys      keySource
+	settings issuer
+	parser   *jwt.Parser // checks only the signature
+	keys     keySource
+
+	audienceOptional bool // a token may lack aud, but not have a wrong one
 }
 
 // A keySource provides an issuer's keys, which change over time.
@@ -61,12 +62,8 @@ func (i *issuer) reader(dir string) (*tokenReader, error) {
 	if keys == nil {
 		return nil, err
 	}
-	// iat is informational (RFC 7519), so it is not checked and tolerates any skew.
-	options := []jwt.ParserOption{
-		jwt.WithValidMethods(methods), jwt.WithIssuer(i.Issuer), jwt.WithAudience(i.Audience),
-		jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew),
-	}
-	return &tokenReader{*i, jwt.NewParser(options...), jwt.NewValidator(options...), keys}, err
+	parser := jwt.NewParser(jwt.WithValidMethods(methods), jwt.WithoutClaimsValidation())
+	return &tokenReader{settings: *i, parser: parser, keys: keys}, err
 }
 
 // keySource returns the source of the keys, and the algorithms that it may have keys for.
@@ -147,13 +144,16 @@ func (r *tokenReader) verify(token string, keys keySet) (jwt.MapClaims, error) {
 		claims(found).clampTimes()
 		id, _ := t.Header["kid"].(string)
 		if knownID = keys.has(id); !knownID {
-			if err := r.validator.Validate(found); err != nil {
+			if err := r.validate(found); err != nil {
 				return nil, err
 			}
 		}
 		wellFormed = true
 		return keys.candidates(t.Method.Alg(), id)
 	})
+	if err == nil {
+		err = r.validate(found)
+	}
 	switch {
 	case err == nil:
 		return found, nil
@@ -162,8 +162,17 @@ func (r *tokenReader) verify(token string, keys keySet) (jwt.MapClaims, error) {
 	}
 	err = fmt.Errorf("token is neither a known token nor a valid JWT: %w", err)
 	// A token that no key could make valid is not worth a request to the provider.
-	if wellFormed && !errors.Is(err, jwt.ErrTokenInvalidClaims) && r.validator.Validate(found) == nil {
+	if wellFormed && r.validate(found) == nil {
 		return nil, staleKeysError{err, knownID}
 	}
 	return nil, err
+}
+
+// validate checks the registered claims. iat is informational (RFC 7519), so it tolerates any skew.
+func (r *tokenReader) validate(found jwt.MapClaims) error {
+	options := []jwt.ParserOption{jwt.WithIssuer(r.settings.Issuer), jwt.WithExpirationRequired(), jwt.WithLeeway(clockSkew)}
+	if claims(found).hasAudience() || !r.audienceOptional {
+		options = append(options, jwt.WithAudience(r.settings.Audience))
+	}
+	return jwt.NewValidator(options...).Validate(found)
 }

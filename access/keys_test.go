@@ -37,7 +37,7 @@ func ecdsaTestKey(t *testing.T, curve elliptic.Curve) *ecdsa.PrivateKey {
 func TestAlgorithms(t *testing.T) {
 	type members = map[string]any
 	const allRSA = "RS256 RS384 RS512 PS256 PS384 PS512"
-	reader := &tokenReader{parser: jwt.NewParser(jwt.WithValidMethods(publicKeyAlgorithms)), validator: jwt.NewValidator()}
+	reader := &tokenReader{settings: issuer{Issuer: "i", Audience: "mpreg"}, parser: jwt.NewParser(jwt.WithValidMethods(publicKeyAlgorithms))}
 	for _, row := range []struct {
 		key        crypto.Signer
 		members    members

@@ -56,7 +56,7 @@ func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, c
 			return known{}, err
 		}
 		for _, c := range p.callers {
-			if c.rules.match(claims) {
+			if (c.WithoutAudience || claims.hasAudience()) && c.rules.match(claims) {
 				return known{c, claims.texts(), until}, nil
 			}
 		}
