@@ -1,13 +1,13 @@
 package mpreg
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/registry/contract"
@@ -36,7 +36,7 @@ func (s *Server) describe(ctx context.Context, name string) ([]Description, erro
 	return list, ctx.Err() // encoding is the largest cost
 }
 
-// describeCluster describes local and remote registrations. Failures of other nodes are ignored unless the
+// describeCluster describes each version of a function. Failures of other nodes are ignored unless the
 // result would be empty. Among registrations with the same locs, the node's own comes first, which is how
 // [Def.Check] identifies it.
 func (s *Server) describeCluster(ctx context.Context, name string) ([]Description, error) {
@@ -51,24 +51,18 @@ func (s *Server) describeCluster(ctx context.Context, name string) ([]Descriptio
 	if err != nil {
 		return nil, err
 	}
+	sortByLocs(list)
 	var failure error
 	if asksOthers {
-		var remote []Description
-		remote, failure = s.describeRemote(ctx, name)
-		list = append(list, namedFirst(remote)...)
+		list, failure = s.describeVersions(ctx, name, list)
 	}
-	if len(list) == 0 {
-		if failure == nil {
-			failure = s.notDescribed(name)
-		}
-		return nil, failure
+	if len(list) > 0 {
+		return list, nil
 	}
-	slices.SortStableFunc(list, func(a, b Description) int {
-		return cmp.Or(cmp.Compare(len(a.Locs), len(b.Locs)), slices.Compare(a.Locs, b.Locs))
-	})
-	return slices.CompactFunc(list, func(a, b Description) bool {
-		return slices.Equal(a.Locs, b.Locs) && a.Signature == b.Signature
-	}), nil
+	if failure == nil {
+		failure = s.notDescribed(name)
+	}
+	return nil, failure
 }
 
 // notDescribed returns the error for a function without a provider.
@@ -77,20 +71,6 @@ func (s *Server) notDescribed(name string) error {
 		return registry.RestartingError(name, nil)
 	}
 	return registry.NotFoundError(name, nil, nil)
-}
-
-// namedFirst moves descriptions with parameter names to the front. Calls with those keywords reach the providers that
-// have them, so theirs is the description to keep of a function that only some providers name.
-func namedFirst(list []Description) []Description {
-	var named, others []Description
-	for _, d := range list {
-		if slices.ContainsFunc(d.Params, contract.MayHaveKeyword) {
-			named = append(named, d)
-		} else {
-			others = append(others, d)
-		}
-	}
-	return append(named, others...)
 }
 
 // describeLocal describes this node's registrations. Only this step counts as a listing, because the other
@@ -111,23 +91,61 @@ func (s *Server) describeLocal(ctx context.Context, quota *admission.Quota, name
 	return list, nil
 }
 
-// describeRemote returns the descriptions of the other providers that respond, and the last failure.
-func (s *Server) describeRemote(ctx context.Context, name string) (list []Description, failure error) {
+// describeVersions returns a description of each version whose provider responds, and the last failure. local holds
+// this node's descriptions, sorted by locs.
+func (s *Server) describeVersions(ctx context.Context, name string, local []Description) (list []Description, failure error) {
 	if deadline, ok := ctx.Deadline(); ok { // leave time to respond even if another node hangs
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/5*4)
 		defer cancel()
 	}
-	ask := FromContext(ctx).With(sharedSchemas(InfoFromContext(ctx).Headers)...)
-	for _, id := range s.cluster.Routes.Providers(name) {
-		more, err := Call[[]Description](ctx, ask.With(OnNode(id)), "mpreg.describe", name)
-		if err != nil {
-			failure = err
+	showsNodes := s.mayListPeers(ctx)
+	byNode := map[string][]Description{s.node.ID: local}
+	for _, v := range s.cluster.Versions(name) {
+		described, asked := byNode[v.Describer]
+		if !asked {
+			var err error
+			if described, err = describeRemote(ctx, v.Describer, name); err != nil {
+				failure = err
+			}
+			byNode[v.Describer] = described
 		}
-		contract.Resolve(more, (*Description).schemas)
-		list = append(list, more...)
+		i, found := slices.BinarySearchFunc(described, v.Locs, func(d Description, locs []string) int {
+			return contract.CompareLocs(d.Locs, locs)
+		})
+		if !found {
+			continue
+		}
+		d := described[i]
+		if v.Disputed && showsNodes {
+			d.Nodes = convert(v.Providers, func(p cluster.Provider) string { return p.Name })
+		}
+		list = append(list, d)
 	}
 	return list, failure
+}
+
+// describeRemote returns the descriptions of another node, sorted by locs.
+func describeRemote(ctx context.Context, node, name string) ([]Description, error) {
+	ask := FromContext(ctx).With(OnNode(node)).With(sharedSchemas(InfoFromContext(ctx).Headers)...)
+	list, err := Call[[]Description](ctx, ask, "mpreg.describe", name)
+	contract.Resolve(list, (*Description).schemas)
+	sortByLocs(list)
+	return list, err
+}
+
+// mayListPeers reports whether mpreg.peers is visible to the caller, who may then learn the names of nodes.
+func (s *Server) mayListPeers(ctx context.Context) bool {
+	filter := s.node.Options.ListFilter
+	if filter == nil {
+		return true
+	}
+	visible := filter.MayList(InfoFromContext(ctx).Identity.Name)
+	return visible == nil || visible("mpreg.peers")
+}
+
+func sortByLocs(list []Description) {
+	slices.SortStableFunc(list, func(a, b Description) int { return contract.CompareLocs(a.Locs, b.Locs) })
 }
 
 // sharedSchemas returns the option that makes mpreg.describe send each schema once, if headers leave room for it.

@@ -34,11 +34,12 @@ type description struct {
 	Result     json.RawMessage   `json:"result"`
 	Stream     bool              `json:"stream"` // the function returns a stream of results
 	Worker     bool              `json:"worker"` // its parameters have names, and Keywords repeats them
+	Nodes      []string          `json:"nodes"`  // only if the providers of these locs disagree
 }
 
 // Help shows an example.
 func (*describeCommand) Help() string {
-	return `With -o json, the output includes JSON Schemas for the parameters and the result.
+	return `If providers disagree on the signature, or on the fields of a parameter, each version is shown with its nodes. With -o json, the output includes JSON Schemas for the parameters and the result.
 
   mpreg describe echo`
 }
@@ -85,21 +86,51 @@ func writeDescriptions(w io.Writer, list []description, offered []offering) erro
 		if values[t] == nil {
 			values[t] = d.values()
 		}
-		d.write(&text, nodesOf(d.offer, offered), values[t])
+		d.write(&text, d.nodes(offered), values[t])
+	}
+	for _, o := range undescribed(list, offered) {
+		fmt.Fprintf(&text, "\n%s%s\n", printable(o.Name), printable(o.Signature))
+		text.Write(fieldLines([]field{
+			{name: "locs", kind: strings.Join(o.Locs, ",")},
+			{name: "nodes", kind: strings.Join(o.nodes, ",")},
+			{name: "details", kind: "not available"},
+		}))
 	}
 	_, err := w.Write(text.Bytes())
 	return err
 }
 
-// nodesOf returns the nodes that have an offer, as far as the answering node
+// undescribed returns the offers of the described function that list lacks: their
+// nodes did not respond, or the answering node is older and reports only one signature.
+func undescribed(list []description, offered []offering) (missing []offering) {
+	described := make([]offer, len(list))
+	for i := range list {
+		described[i] = list[i].offer
+	}
+	slices.SortFunc(described, offer.compare)
+	for _, o := range offered {
+		if len(list) == 0 || o.Name != list[0].Name {
+			continue
+		}
+		if _, found := slices.BinarySearchFunc(described, o.offer, offer.compare); !found {
+			missing = append(missing, o)
+		}
+	}
+	return missing
+}
+
+// nodes returns the nodes that have the offer, as far as the answering node
 // knows. offered is sorted, as by [offerings].
-func nodesOf(o offer, offered []offering) string {
-	if strings.HasPrefix(o.Name, "mpreg.") || slices.Contains(builtins, o.Name) {
+func (d *description) nodes(offered []offering) string {
+	if strings.HasPrefix(d.Name, "mpreg.") || slices.Contains(builtins, d.Name) {
 		return "every node" // no node lists these functions
 	}
-	i, found := slices.BinarySearchFunc(offered, o, offering.compare)
-	if !found {
+	i, found := slices.BinarySearchFunc(offered, d.offer, offering.compare)
+	switch {
+	case !found:
 		return ""
+	case len(d.Nodes) > 0:
+		return strings.Join(d.Nodes, ",") + " (other nodes have a different version)"
 	}
 	return strings.Join(offered[i].nodes, ",")
 }
@@ -111,10 +142,19 @@ func (d *description) write(w *bytes.Buffer, nodes string, values []field) {
 	for line := range strings.Lines(d.Doc) {
 		fmt.Fprintln(w, strings.TrimRight("  "+printable(strings.TrimRight(line, "\r\n")), " "))
 	}
+	w.Write(fieldLines(append([]field{
+		{name: "locs", kind: strings.Join(d.Locs, ",")},
+		{name: "nodes", kind: nodes},
+		{name: "idempotent", kind: map[bool]string{true: "yes", false: "no"}[d.Idempotent]},
+	}, values...)))
+}
+
+// fieldLines returns an indented line for each field that has a kind.
+func fieldLines(fields []field) []byte {
 	var lines [][]string
-	line := func(f field) {
+	for _, f := range fields {
 		if f.kind == "" {
-			return
+			continue
 		}
 		cells := []string{strings.Repeat("  ", 1+f.depth) + printable(f.name), printable(f.kind)}
 		if f.description != "" {
@@ -122,13 +162,7 @@ func (d *description) write(w *bytes.Buffer, nodes string, values []field) {
 		}
 		lines = append(lines, cells)
 	}
-	line(field{name: "locs", kind: strings.Join(d.Locs, ",")})
-	line(field{name: "nodes", kind: nodes})
-	line(field{name: "idempotent", kind: map[bool]string{true: "yes", false: "no"}[d.Idempotent]})
-	for _, f := range values {
-		line(f)
-	}
-	w.Write(aligned(lines))
+	return aligned(lines)
 }
 
 // values describes the arguments and the result.

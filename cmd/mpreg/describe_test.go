@@ -212,3 +212,30 @@ func TestDescribeWorker(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestDescribeVersions(t *testing.T) {
+	before, after := offer{Name: "f", Signature: "()"}, offer{Name: "f", Signature: "() int"}
+	offered := []offering{{before, []string{"a"}}, {after, []string{"b", "c"}}, {offer{Name: "g"}, []string{"a"}}}
+	for name, c := range map[string]struct {
+		list []description
+		want string
+	}{
+		"both are described": {
+			[]description{{offer: before, Nodes: []string{"a"}}, {offer: after, Nodes: []string{"b", "c"}}},
+			"f()\n  nodes       a (other nodes have a different version)\n  idempotent  no\n\n" +
+				"f() int\n  nodes       b,c (other nodes have a different version)\n  idempotent  no\n",
+		},
+		"an older node describes one": {
+			[]description{{offer: before}},
+			"f()\n  nodes       a\n  idempotent  no\n\nf() int\n  nodes    b,c\n  details  not available\n",
+		},
+	} {
+		var got bytes.Buffer
+		if err := writeDescriptions(&got, c.list, offered); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(c.want, got.String()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}

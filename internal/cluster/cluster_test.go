@@ -47,13 +47,13 @@ func TestUnreadableDelta(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.updateCatalog(m, nil, []string{string(good), "\xff"})
-	if got := c.Routes.Providers("ghost"); len(got) > 0 {
-		t.Errorf("ghost is at %q, and the catalog has %v", got, m.offers.catalog.Functions)
+	if c.Routes.Has("ghost") {
+		t.Errorf("ghost has a route, and the catalog has %v", m.offers.catalog.Functions)
 	}
 	m.state = gossip.Dead
 	c.syncRoutes(m)
-	if got := c.Routes.Providers("f"); len(got) > 0 {
-		t.Errorf("routes to a dead node: %q", got)
+	if c.Routes.Has("f") {
+		t.Error("a dead node has a route")
 	}
 }
 

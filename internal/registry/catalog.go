@@ -81,3 +81,15 @@ func (r *Registry) Catalog() *wire.Catalog {
 	}
 	return catalog
 }
+
+// WireOffers returns the entries that [Registry.Catalog] has for one function.
+func (r *Registry) WireOffers(name string) []wire.Offer {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	offers := r.named(name)
+	list := make([]wire.Offer, len(offers))
+	for i, o := range offers {
+		list[i] = o.toWire()
+	}
+	return list
+}

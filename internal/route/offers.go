@@ -9,22 +9,6 @@ func (t *Table[R]) Has(function string) bool {
 	return t.functions[function] != nil
 }
 
-// Providers returns the IDs of nodes that offer a function, one per group of targets. It prefers a target whose
-// parameters have names, which describes the function best.
-func (t *Table[R]) Providers(function string) []string {
-	var ids []string
-	seen := make(map[string]bool)
-	t.lookUp(function, lookup{every: true}, func(g *group[R], _ int) int {
-		named := slices.IndexFunc(g.targets, func(target *Target[R]) bool { return target.Shape.named() })
-		if id := g.targets[max(named, 0)].Node.ID; !seen[id] {
-			seen[id] = true
-			ids = append(ids, id)
-		}
-		return anyRank
-	})
-	return ids
-}
-
 // Nodes returns the nodes that offer a function with all of locs.
 func (t *Table[R]) Nodes(function string, locs []string) map[*Node]bool {
 	nodes := make(map[*Node]bool)

@@ -44,6 +44,9 @@ func Matches(own, resources, locs []string) bool {
 // LocsKey returns a map key that is equal for equal lists of locs.
 func LocsKey(locs []string) string { return fmt.Sprintf("%q", locs) }
 
+// CompareLocs orders sorted lists of locs as listings do: the shortest first.
+func CompareLocs(a, b []string) int { return cmp.Or(cmp.Compare(len(a), len(b)), slices.Compare(a, b)) }
+
 // A Report holds one node's descriptions of its own registrations.
 type Report struct {
 	*Member

@@ -8,8 +8,8 @@ import (
 // keywordMark is gofunc.KeywordMark, whose package this one may not import.
 const keywordMark = "x-keyword"
 
-// MayHaveKeyword reports, without parsing it, whether schema may be that of a parameter with a keyword.
-func MayHaveKeyword(schema json.RawMessage) bool {
+// mayHaveKeyword reports, without parsing it, whether schema may be that of a parameter with a keyword.
+func mayHaveKeyword(schema json.RawMessage) bool {
 	return bytes.Contains(schema, []byte(`"`+keywordMark+`"`))
 }
 
@@ -17,7 +17,7 @@ func MayHaveKeyword(schema json.RawMessage) bool {
 // if no parameter has one.
 func (d *Description) ParamKeywords() (names []string) {
 	for i, schema := range d.Params {
-		if d.Worker || !MayHaveKeyword(schema) {
+		if d.Worker || !mayHaveKeyword(schema) {
 			continue
 		}
 		var root map[string]json.RawMessage
