@@ -28,7 +28,7 @@ async function connect(token) {
   at("login").hidden = true;
   at("token").value = "";
   cluster = candidate;
-  watch = new Watch(cluster, polled);
+  watch = new Watch(cluster, () => polled(token));
   watch.run();
   openConsole();
 }
@@ -45,9 +45,9 @@ const route = () => {
   return { view, name: decode(rest.join("/")) };
 };
 
-function polled() {
-  if (!watch.failure || watch.failure.code === codes.permissionDenied) overview.record(watch);
-  draw();
+async function polled(token) {
+  if (!watch.failure || watch.failure.code === codes.permissionDenied) await overview.record(watch, token);
+  if (watch) draw(); // a redraw meanwhile may have asked for a new token
 }
 
 function draw() {

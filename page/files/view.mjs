@@ -2,7 +2,6 @@
 // Lays out the view of a scope: its figures, problems, charts and tables.
 
 import { chart, timeAxis } from "./chart.mjs";
-import { diagnose } from "./diagnose.mjs";
 import { bytes, count, el, show, time } from "./dom.mjs";
 import { errorsDenied, ErrorTable, recentErrors, within } from "./errors.mjs";
 import { percent, rate, whole } from "./format.mjs";
@@ -45,12 +44,13 @@ export class View {
   /**
    * Takes in the results of a poll.
    * @param {Watch} watch
+   * @param {string} [token]
    */
-  record(watch) {
+  async record(watch, token) {
     this.#snapshot = new Snapshot(watch.members, watch.monitors, watch.offered);
     this.#errors = recentErrors(this.#snapshot);
     this.#history.record(this.#snapshot, Date.now());
-    this.#problems.record(diagnose(this.#snapshot, this.#errors), this.#errors, Date.now());
+    await this.#problems.update(this.#snapshot, token);
   }
 
   /**
@@ -118,9 +118,10 @@ export class View {
     show(element("alarm"), problems.length > 0 && el("a", { href: "#", class: `badge ${critical ? "critical" : "warning"}` }, count(problems.length, "problem")));
     show(element("summary"), summary(snapshot, scope));
     const denied = [...snapshot.monitors.values()].some((m) => m.activityFailure?.code === codes.permissionDenied);
-    const unexplained = errorsDenied(snapshot) && problems.some((p) => p.explains);
-    show(element("problems-note"), denied ? "Your token may not call mpreg.activity" : unexplained && "Your token may not read error messages");
-    this.#problems.draw(scope, snapshot.measured ? "No problems found." : "No call statistics yet.");
+    const unexplained = errorsDenied(snapshot) && this.#problems.needsMessages;
+    const { failure } = this.#problems;
+    show(element("problems-note"), failure ?? (denied ? "Your token may not call mpreg.activity" : unexplained && "Your token may not read error messages"));
+    this.#problems.draw(scope, failure ?? (snapshot.measured ? "No problems found." : "No call statistics yet."));
 
     const points = this.#history.points(scope);
     /** @type {(text: string, kind: string) => unknown} */

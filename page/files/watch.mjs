@@ -20,7 +20,7 @@ export class Watch {
   monitors = new Map(); // by node ID
   #cluster; #changed; #stopped = false; #queue = []; #asking = 0;
 
-  /** Calls changed after each look. */
+  /** Calls changed after each look, and waits for it. */
   constructor(cluster, changed) {
     this.#cluster = cluster;
     this.#changed = changed;
@@ -30,7 +30,7 @@ export class Watch {
     while (!this.#stopped) {
       if (document.hidden) await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
       this.failure = await this.#look().then(() => undefined, (e) => e);
-      this.#changed(this);
+      await this.#changed();
       const fresh = (m) => reachable(m) && (this.monitors.get(m.id)?.warmingUp ?? true);
       await new Promise((resolve) => setTimeout(resolve, !this.failure && this.members.some(fresh) ? pause / 4 : pause));
     }
