@@ -32,6 +32,25 @@ type status struct {
 	Leases     leases         `json:"leases"`
 	Members    map[string]int `json:"members"` // how many by state
 	Seeds      []seed         `json:"seeds"`
+
+	Version         string               `json:"version"`
+	MpregVersion    string               `json:"mpreg_version"`
+	Certificates    map[string]time.Time `json:"certificates"` // when they expire, by role
+	CertificatesDue map[string]time.Time `json:"certificates_due"`
+	Workers         []workerStatus       `json:"workers"`
+}
+
+// workerStatus is a process that the node supervises.
+type workerStatus struct {
+	Command    string    `json:"command"`
+	Locs       []string  `json:"locs"`
+	State      string    `json:"state"`
+	PID        int       `json:"pid"`
+	Memory     int64     `json:"memory_bytes"`
+	CPUSeconds float64   `json:"cpu_seconds"`
+	Restarts   int       `json:"restarts"`
+	LastExit   string    `json:"last_exit"`
+	LastExitAt time.Time `json:"last_exit_at"`
 }
 
 // leases are the results that the node keeps for commands on other nodes.
@@ -56,7 +75,7 @@ func (*statusCommand) Help() string {
   mpreg status --node trainer-2`
 }
 
-// Run prints a line for each fact, and a table of the seeds.
+// Run prints a line for each fact, and tables of the workers and seeds.
 func (c *statusCommand) Run(ctx context.Context, std stdio) error {
 	if c.Output == "json" {
 		return c.showJSON(ctx, std.out, "mpreg.status")
@@ -65,17 +84,26 @@ func (c *statusCommand) Run(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	if _, err := std.out.Write(s.text()); err != nil || len(s.Seeds) == 0 {
+	now := time.Now()
+	if _, err := std.out.Write(s.text(now)); err != nil {
 		return err
 	}
-	if _, err := fmt.Fprintln(std.out); err != nil {
-		return err
+	for _, t := range []*table{s.workers(now), s.seeds()} {
+		if len(t.rows) == 0 {
+			continue
+		}
+		if _, err := fmt.Fprintln(std.out); err != nil {
+			return err
+		}
+		if err := t.write(std.out, c.Wide); err != nil {
+			return err
+		}
 	}
-	return s.seeds().write(std.out, c.Wide)
+	return nil
 }
 
-// text returns everything but the seeds.
-func (s *status) text() []byte {
+// text returns everything but the tables.
+func (s *status) text(now time.Time) []byte {
 	var lines [][]string
 	line := func(name, value string) {
 		if value != "" {
@@ -86,6 +114,7 @@ func (s *status) text() []byte {
 	line("id", s.NodeID)
 	line("cluster", s.Cluster)
 	line("url", s.URL)
+	line("version", s.version())
 	line("state", s.State)
 	line("uptime", seconds(s.Uptime).Round(time.Second).String())
 	line("links", strconv.Itoa(s.Links))
@@ -104,7 +133,35 @@ func (s *status) text() []byte {
 		line("shards", fmt.Sprintf("%d missing from fan-outs since the node started", s.Missing))
 	}
 	line("members", s.members())
+	line("certificate", s.expiry("node", now))
+	line("ca", s.expiry("ca", now))
+	line("client ca", s.expiry("client_ca", now))
 	return aligned(lines)
+}
+
+// version returns the version of the node's program, and that of the library if it differs.
+func (s *status) version() string {
+	if s.MpregVersion == "" || s.MpregVersion == s.Version {
+		return s.Version
+	}
+	return s.Version + ", with mpreg " + s.MpregVersion
+}
+
+// expiry says when the certificate with a role expires. It is empty if the node has none.
+func (s *status) expiry(role string, now time.Time) string {
+	end, ok := s.Certificates[role]
+	if !ok {
+		return ""
+	}
+	date := end.UTC().Format("2006-01-02 15:04 UTC")
+	if !now.Before(end) {
+		return fmt.Sprintf("expired %s ago, at %s", age(end, now), date)
+	}
+	text := fmt.Sprintf("expires in %s, at %s", age(now, end), date)
+	if due, ok := s.CertificatesDue[role]; ok && !now.Before(due) {
+		text += "; due for renewal"
+	}
+	return text
 }
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
@@ -146,6 +203,29 @@ func (s *status) members() string {
 		}
 	}
 	return strings.Join(counts, ", ")
+}
+
+// workers has no column that may be shortened, because the end of a last exit often names its cause.
+func (s *status) workers(now time.Time) *table {
+	t := &table{columns: []column{
+		{title: "WORKER"}, {title: "STATE"}, {title: "PID"}, {title: "MEMORY"}, {title: "CPU"}, {title: "RESTARTS"}, {title: "LAST EXIT"},
+	}}
+	for _, w := range s.Workers {
+		var pid, memory, cpu, exit string
+		if w.PID != 0 {
+			pid = strconv.Itoa(w.PID)
+		}
+		if w.Memory > 0 { // only Linux reports these
+			memory = byteSize(w.Memory)
+			cpu = seconds(w.CPUSeconds).Round(time.Millisecond).String()
+		}
+		if w.LastExit != "" {
+			exit = age(w.LastExitAt, now) + " ago: " + w.LastExit
+		}
+		name := offer{Name: w.Command, Locs: w.Locs}.String()
+		t.add(one(name), one(w.State), one(pid), one(memory), one(cpu), one(strconv.Itoa(w.Restarts)), one(exit))
+	}
+	return t
 }
 
 func (s *status) seeds() *table {

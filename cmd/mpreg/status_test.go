@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
+
+var statusTime = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
 
 func TestStatusText(t *testing.T) {
 	for name, test := range map[string]struct{ answer, want string }{
@@ -48,6 +51,22 @@ ignoring    train: 2 still running after timeout or cancellation
 			`{"node":"n1","missing_shards":21}`,
 			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\nshards      21 missing from fan-outs since the node started\n",
 		},
+		"build and certificates": {
+			`{"node":"n1","version":"v2.1.0","mpreg_version":"v0.3.0",
+			"certificates":{"node":"2030-03-01T11:00:00+01:00","ca":"2030-03-11T12:00:00Z","client_ca":"2030-03-01T20:00:00Z"},
+			"certificates_due":{"node":"2030-02-15T10:00:00Z","ca":"2030-02-25T12:00:00Z","client_ca":"2030-03-01T18:00:00Z"}}`,
+			`node         n1
+version      v2.1.0, with mpreg v0.3.0
+uptime       0s
+links        0
+in flight    0
+functions    0
+goroutines   0
+certificate  expired 2h ago, at 2030-03-01 10:00 UTC
+ca           expires in 10d, at 2030-03-11 12:00 UTC; due for renewal
+client ca    expires in 8h, at 2030-03-01 20:00 UTC
+`,
+		},
 		"the least": {
 			`{"node":"n1"}`,
 			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\n",
@@ -58,10 +77,31 @@ ignoring    train: 2 still running after timeout or cancellation
 			if err := json.Unmarshal([]byte(test.answer), &s); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(test.want, string(s.text())); diff != "" {
+			if diff := cmp.Diff(test.want, string(s.text(statusTime))); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestStatusWorkers(t *testing.T) {
+	var s status
+	const answer = `{"workers":[
+		{"command":"python3 a.py","locs":["gpu"],"state":"running","pid":41,"memory_bytes":52428800,"cpu_seconds":61.25},
+		{"command":"b\u001b","state":"restarting","restarts":3,"last_exit":"signal: killed (probably out of memory)","last_exit_at":"2030-03-01T11:59:48Z"}]}`
+	if err := json.Unmarshal([]byte(answer), &s); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	if err := s.workers(statusTime).write(&out, false); err != nil {
+		t.Fatal(err)
+	}
+	want := `WORKER             STATE       PID  MEMORY    CPU      RESTARTS  LAST EXIT
+python3 a.py[gpu]  running     41   50.0 MiB  1m1.25s  0         -
+b\x1b              restarting  -    -         -        3         12s ago: signal: killed (probably out of memory)
+`
+	if diff := cmp.Diff(want, out.String()); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
@@ -88,7 +128,7 @@ dns+ws://nodes:6747  -     1.235s  looking up nodes: no such host, and what a râ
 func TestStatus(t *testing.T) {
 	url := startNode(t, functions)
 	got := execute(t.Context(), "", "status", "--url", url)
-	for _, want := range []string{"node        node-1\n", "url         " + url + "\n", "state       running\n", "functions   7\n"} {
+	for _, want := range []string{"node        node-1\n", "url         " + url + "\n", "state       running\n", "functions   7\n", "\nversion     "} {
 		if got.status != exitOK || !strings.Contains(got.out, want) {
 			t.Errorf("%+v, want a line %q", got, want)
 		}
