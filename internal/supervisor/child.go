@@ -40,8 +40,9 @@ type child struct {
 	succession  *worker.Succession
 	connections connections
 	started     time.Time
-	name        string
-	pid         int // 0 if the process could not start
+	name        string // for the log
+	publicName  string // for callers
+	pid         int    // 0 if the process could not start
 
 	retiring chan struct{} // closed when the role becomes retired
 	done     chan struct{} // closed when the process has ended, and its connections too
@@ -75,6 +76,7 @@ func (c *child) start(cmd *exec.Cmd, token string) (*process.Process, error) {
 	}
 	node := c.env.node
 	c.name = process.Name(cmd)
+	c.publicName = process.PublicName(cmd)
 	cmd.Env = config.WorkerEnv(cmd.Env, c.env.gateway.url, token, node.Config.ClusterID)
 	return process.Start(cmd, node.Log.With("worker", c.name))
 }

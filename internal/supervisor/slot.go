@@ -52,6 +52,23 @@ type slotState struct {
 	current  *child // nil during a backoff
 	restarts int    // processes that were started because one had ended; replacements do not count
 	lastExit exit   // of the latest process that ended while it was current
+	crashes  crashHistory
+	command  string // the public name of the latest current process
+	stopped  bool   // the last process has ended
+}
+
+func (s *slotState) setCurrent(c *child) {
+	s.current = c
+	s.command = c.publicName
+}
+
+// recordExit notes that the current process has ended unasked. Only status 0 after useful work is no crash.
+func (s *slotState) recordExit(useful bool) {
+	s.lastExit = s.current.exit
+	s.current = nil
+	if !useful || s.lastExit.err != nil {
+		s.crashes.add(s.lastExit.at)
+	}
 }
 
 // idle reports whether the slot is known to provide nothing. Its first process may register before it becomes current.
@@ -112,7 +129,7 @@ func (s *slot) requestReplacement(ctx context.Context, since time.Time) replaceR
 // run returns when the supervisor has stopped and the current process has ended.
 func (s *slot) run() {
 	first := s.start(active)
-	s.update(func(state *slotState) { state.current = first })
+	s.update(func(state *slotState) { state.setCurrent(first) })
 	for s.env.stopping.Err() == nil {
 		var exited <-chan struct{}
 		if s.state.current != nil {
@@ -133,6 +150,10 @@ func (s *slot) run() {
 	}
 	s.succession.End()
 	s.awaitLastExit()
+	s.update(func(state *slotState) {
+		state.current = nil
+		state.stopped = true
+	})
 }
 
 // awaitLastExit waits for the current process after the supervisor has stopped.
@@ -154,12 +175,9 @@ func (s *slot) start(as role) *child { return startChild(s.env, s.spec, s.succes
 // scheduleRestart begins the backoff after the current process has ended.
 func (s *slot) scheduleRestart() {
 	c := s.state.current
-	s.update(func(state *slotState) {
-		state.current = nil
-		state.lastExit = c.exit
-	})
 	ran := c.exit.at.Sub(c.started)
 	useful := wasUseful(c)
+	s.update(func(state *slotState) { state.recordExit(useful) })
 	if useful || ran > maxBackoff { // the backoff is for code that cannot start, not for an occasional fatal input
 		s.delays.Reset()
 	}
@@ -184,7 +202,7 @@ func (s *slot) restartNow() {
 	s.restart = nil
 	c := s.start(active)
 	s.update(func(state *slotState) {
-		state.current = c
+		state.setCurrent(c)
 		state.restarts++
 	})
 }
@@ -218,7 +236,7 @@ func (s *slot) replace(ctx context.Context, since time.Time) (old *child, err er
 	}
 	s.delays.Reset()
 	next.succeed(old)
-	s.update(func(state *slotState) { state.current = next })
+	s.update(func(state *slotState) { state.setCurrent(next) })
 	s.retire(old, "worker process exited after it was replaced")
 	return old, nil
 }
@@ -242,9 +260,10 @@ func (s *slot) awaitRegistration(ctx context.Context, next *child) error {
 		case <-crashed:
 			current.log(slog.LevelWarn, "worker process exited while its replacement was starting")
 			next.succeed(current)
+			useful := wasUseful(current)
 			s.update(func(state *slotState) {
-				state.current = next
-				state.lastExit = current.exit
+				state.recordExit(useful)
+				state.setCurrent(next)
 			})
 		case <-next.done:
 			return fmt.Errorf("%s failed to start: %w", describe(next), next.exit.reason())

@@ -19,6 +19,7 @@ type Supervisor struct {
 	node     *nodestate.State
 	sessions Sessions
 	replacer *replacer
+	meter    meter
 
 	mu       sync.Mutex
 	pending  []*processSpec // started once the node is serving

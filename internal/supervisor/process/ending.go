@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"syscall"
 	"time"
@@ -47,13 +48,42 @@ func (e ending) explain() error {
 	case isExternal(e.signal):
 		return fmt.Errorf("%w (from outside)", e.err)
 	}
-	switch age := e.at.Sub(e.output.at); {
-	case killed, e.output.text == "", age > maxOutputAge:
+	age := e.at.Sub(e.output.at)
+	if killed || e.output.text == "" || age > maxOutputAge {
 		return e.err
-	case age >= time.Second:
-		return fmt.Errorf("%w (last output, %v earlier: %q)", e.err, age.Round(time.Second), e.output.text)
 	}
-	return fmt.Errorf("%w (last output: %q)", e.err, e.output.text)
+	return &outputError{cause: e.err, output: e.output.text, age: age}
+}
+
+// outputError is a failure with the last line that the process wrote before it.
+type outputError struct {
+	cause  error
+	output string
+	age    time.Duration
+}
+
+func (e *outputError) Error() string {
+	if e.age >= time.Second {
+		return fmt.Sprintf("%v (last output, %v earlier: %q)", e.cause, e.age.Round(time.Second), e.output)
+	}
+	return fmt.Sprintf("%v (last output: %q)", e.cause, e.output)
+}
+
+func (e *outputError) Unwrap() error { return e.cause }
+
+// PublicReason returns the text of an error of [Start] or [Process.Wait] that can be shown to callers. It has neither
+// output of the process nor a local path.
+func PublicReason(err error) string {
+	if e, ok := errors.AsType[*outputError](err); ok {
+		err = e.cause
+	}
+	if e, ok := errors.AsType[*exec.Error](err); ok {
+		err = e.Err
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		return e.Op + ": " + e.Err.Error()
+	}
+	return err.Error()
 }
 
 // isExternal reports whether a signal says nothing about what the process was doing.

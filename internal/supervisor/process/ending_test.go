@@ -3,6 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -34,6 +35,20 @@ func TestExplain(t *testing.T) {
 		test.output = outputLine{"boom", test.at.Add(-test.age)}
 		if got := fmt.Sprint(test.explain()); got != test.want {
 			t.Errorf("got %s, want %s", got, test.want)
+		}
+	}
+}
+
+func TestPublicReason(t *testing.T) {
+	missing := &fs.PathError{Op: "fork/exec", Path: "/srv/worker", Err: fs.ErrNotExist}
+	for want, err := range map[string]error{
+		"exit status 1":                  ending{err: errors.New("exit status 1"), output: outputLine{text: "secret"}}.explain(),
+		"killed by the node: hung":       ending{err: errors.New("signal: killed"), killedFor: errors.New("hung")}.explain(),
+		"fork/exec: file does not exist": missing,
+		exec.ErrNotFound.Error():         &exec.Error{Name: "/srv/worker", Err: exec.ErrNotFound},
+	} {
+		if got := PublicReason(err); got != want {
+			t.Errorf("%v: got %q, want %q", err, got, want)
 		}
 	}
 }

@@ -53,30 +53,39 @@ func wait(cmd *exec.Cmd, exited func()) error {
 const (
 	statGroup = 2
 	statTimes = 11 // user and system time of the process, then of the children that it waited for
+	statPages = 21 // resident
 
 	statTick = 10 * time.Millisecond // the unit of the times
 )
 
-// CPUTime returns the CPU time that the members of a process group have used, and whether it could
-// be measured. It reads the status of every process on the machine.
-func CPUTime(group int) (used time.Duration, ok bool) {
-	entries, _ := os.ReadDir("/proc") // without it, no member is found
+// Usages returns the usage of each process group, by its ID. It reads the status of every process on the machine.
+func Usages() map[int]Usage {
+	groups := make(map[int]Usage)
+	entries, _ := os.ReadDir("/proc") // without it, no group is found
 	for _, entry := range entries {
 		if _, err := strconv.Atoi(entry.Name()); err != nil {
 			continue
 		}
 		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if the process is gone
 		fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
-		if len(fields) < statTimes+4 || string(fields[statGroup]) != strconv.Itoa(group) {
+		if len(fields) <= statPages {
 			continue
 		}
-		ok = true
-		for _, field := range fields[statTimes : statTimes+4] {
-			ticks, _ := strconv.ParseInt(string(field), 10, 64)
-			used += time.Duration(ticks) * statTick
+		group := int(number(fields[statGroup]))
+		usage := groups[group]
+		for _, ticks := range fields[statTimes : statTimes+4] {
+			usage.CPU += time.Duration(number(ticks)) * statTick
 		}
+		usage.MemoryBytes += number(fields[statPages]) * int64(os.Getpagesize())
+		groups[group] = usage
 	}
-	return used, ok
+	return groups
+}
+
+// number returns 0 for a malformed field.
+func number(field []byte) int64 {
+	n, _ := strconv.ParseInt(string(field), 10, 64)
+	return n
 }
 
 // watchOOMKills returns a function that says whether the kernel has killed for lack of memory since now.

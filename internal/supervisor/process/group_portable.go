@@ -5,7 +5,6 @@ package process
 import (
 	"os/exec"
 	"syscall"
-	"time"
 )
 
 func killWithParent(*syscall.SysProcAttr) {}
@@ -18,7 +17,7 @@ func wait(cmd *exec.Cmd, exited func()) error {
 	return cmd.Wait()
 }
 
-// CPUTime reports that it cannot measure a process group on this system.
-func CPUTime(int) (used time.Duration, ok bool) { return 0, false }
+// Usages returns nil, because process groups are not measured on this system.
+func Usages() map[int]Usage { return nil }
 
 func watchOOMKills() func() oomKill { return func() oomKill { return oomUnknown } }

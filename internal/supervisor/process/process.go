@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os/exec"
 	"runtime"
-	"strings"
 	"sync"
 	"time"
 )
@@ -121,16 +120,4 @@ func (p *Process) Stop(ctx context.Context) {
 	case <-ctx.Done():
 		p.Kill(ErrIgnoredStop)
 	}
-}
-
-// maxNameBytes limits the length of a process name.
-const maxNameBytes = 120
-
-// Name returns the truncated command line, which identifies a process in the log.
-func Name(cmd *exec.Cmd) string {
-	name := strings.Join(cmd.Args, " ")
-	if len(name) > maxNameBytes {
-		name = strings.ToValidUTF8(name[:maxNameBytes], "") + "…"
-	}
-	return name
 }
