@@ -19,6 +19,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// maxRejectionBytes limits the logged reason for rejected credentials. It fits a JWT's issuer and audience, and the expected ones.
+const maxRejectionBytes = 1024
+
 // principal holds a peer's identity and permissions. It is immutable; reauthentication replaces it.
 type principal struct {
 	identity     hook.Identity
@@ -165,7 +168,7 @@ func (m *Manager) verify(ctx context.Context, c hook.Credentials) (p *principal,
 			log = m.node.Log.WarnContext
 		}
 		log(ctx, "credentials rejected (logged at most once an hour)",
-			"peer", c.RemoteAddr, "err", logging.Truncate(err.Error()))
+			"peer", c.RemoteAddr, "err", logging.TruncateTo(err.Error(), maxRejectionBytes))
 		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "invalid credentials")
 		if errors.Is(err, hook.ErrCannotVerify) {
 			rejection = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot verify credentials now; retry later")
