@@ -69,6 +69,7 @@ func (c *Cluster) Members() []MemberInfo {
 	self.Load = &load
 	list := []MemberInfo{self}
 	catalogs := []*wire.Catalog{nil}
+	runs := []run{{seen: node.Started}}
 	c.mu.Lock()
 	if c.machine != nil {
 		if info, ok := c.machine.Member(node.ID); ok {
@@ -77,13 +78,19 @@ func (c *Cluster) Members() []MemberInfo {
 	}
 	for _, m := range c.members {
 		if m.known {
-			list, catalogs = append(list, c.memberSummary(m)), append(catalogs, m.offers.all())
+			list = append(list, c.memberSummary(m))
+			catalogs = append(catalogs, m.offers.all())
+			runs = append(runs, run{seen: m.seen})
 		}
 	}
 	c.mu.Unlock()
 	for i, catalog := range catalogs[1:] { // outside the lock: catalogs are immutable and may be large
 		list[i+1].Functions = functionInfos(catalog)
 	}
+	for i := range runs {
+		runs[i].MemberInfo = &list[i]
+	}
+	countCrashes(runs, time.Now())
 	slices.SortFunc(list[1:], func(a, b MemberInfo) int {
 		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.ID, b.ID))
 	})
