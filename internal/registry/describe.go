@@ -25,6 +25,7 @@ type Description struct {
 	Result     json.RawMessage   `json:"result"`
 	Stream     bool              `json:"stream,omitempty"`
 	Worker     bool              `json:"worker,omitempty"`
+	Nodes      []string          `json:"nodes,omitempty"` // a registry knows no other nodes, and leaves it empty
 }
 
 // Functions lists all offers, sorted by name and then by number of locs.
