@@ -48,6 +48,20 @@ func TestReloadWithBrokenKeyFile(t *testing.T) {
 	})
 }
 
+func TestReloadOfEmptyKeyFile(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		c.writeBeside("keys.json", c.jwks)
+		c.rewrite(c.accessFile(`keys = "keys.json"`))
+		c.expect("static", "valid", 0)
+		c.log.Take()
+		c.writeBeside("keys.json", nil)
+		c.expect(c.token("a"), "valid", 0)
+		if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "must hold a JWKS") {
+			t.Errorf("log: %q", lines)
+		}
+	})
+}
+
 func TestReloadWithBrokenCA(t *testing.T) {
 	site := httptest.NewTLSServer(nil)
 	site.Close()
