@@ -3,19 +3,23 @@ package doctest_test
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestSampleIdentityProvider loads the guide's sample file, which contacts no provider.
+// TestSampleIdentityProvider loads the guide's samples as one file, which contacts no provider.
 func TestSampleIdentityProvider(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "access.toml")
-	testkit.Must(t, os.WriteFile(name, []byte(read(t, "docs/guides/identity-providers.md").block(t, "toml")), 0o600))
+	text := strings.Join(read(t, "docs/guides/identity-providers.md").blocks("toml"), "\n")
+	testkit.Must(t, os.WriteFile(name, []byte(text), 0o600))
 	file, err := access.Open(name)
 	testkit.Must(t, err)
-	if allowed, why := file.Check("reports", "report.daily"); !allowed {
-		t.Error(why)
+	for _, caller := range []string{"reports", "nightly-export"} {
+		if allowed, why := file.Check(caller, "report.daily"); !allowed {
+			t.Error(why)
+		}
 	}
 }
