@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"regexp"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -12,8 +13,8 @@ const (
 	// maxLineBytes limits the size of a log record. Longer lines are split.
 	maxLineBytes = 16 << 10
 
-	// flushDelay is how long an unterminated line waits for its end. It is also the interval at which
-	// the states of a progress bar are logged.
+	// flushDelay is how long an unterminated line or a stack trace waits for its end. It is also the interval
+	// at which the states of a progress bar are logged.
 	flushDelay = time.Second
 )
 
@@ -21,14 +22,15 @@ const (
 // properties and their own version. Python prints the message last.
 var afterCause = regexp.MustCompile(`^(\s|}$|(Node\.js|Bun) v\d)`)
 
-// lineLogger logs a process's output, one record per line. A write waits for the previous one to be
-// logged. The fields after done belong to the goroutine.
+// lineLogger logs a process's output, one record per line or stack trace. A write waits for the previous
+// one to be logged. The fields after done belong to the goroutine.
 type lineLogger struct {
 	writes chan []byte
 	done   chan struct{}
 
 	log       *slog.Logger
 	line      []byte     // not logged yet
+	trace     traceback  // complete lines that are not logged yet
 	returned  bool       // a carriage return followed line, so the next text replaces it
 	loggedAt  time.Time  // when a line without a newline was last logged
 	writtenAt time.Time  // of the latest write
@@ -73,23 +75,25 @@ func (w *lineLogger) run() {
 		case data, open := <-w.writes:
 			if !open {
 				w.flush()
+				w.flushTrace()
 				return
 			}
 			w.writtenAt = time.Now()
 			if w.add(data) {
 				due = nil
 			}
-			if due == nil && len(w.line) > 0 {
+			if due == nil && (len(w.line) > 0 || len(w.trace.lines) > 0) {
 				due = time.After(flushDelay)
 			}
 		case <-due:
 			w.flush()
+			w.flushTrace()
 			w.loggedAt, due = time.Now(), nil
 		}
 	}
 }
 
-// add appends output to the current line, and reports whether it logged anything.
+// add appends output to the current line, and reports whether it ended any line.
 func (w *lineLogger) add(data []byte) (logged bool) {
 	for _, b := range data {
 		switch {
@@ -117,10 +121,31 @@ func (w *lineLogger) add(data []byte) (logged bool) {
 func (w *lineLogger) flush() {
 	if len(w.line) > 0 {
 		text := string(bytes.ToValidUTF8(w.line, []byte("\uFFFD")))
-		w.log.Info(text)
+		w.logLine(text)
 		if !afterCause.MatchString(text) {
 			w.last = outputLine{text, w.writtenAt}
 		}
 	}
 	w.line, w.returned = w.line[:0], false
+}
+
+// logLine logs a line, or holds it back as part of a stack trace.
+func (w *lineLogger) logLine(text string) {
+	if !w.trace.continuesWith(text) {
+		w.flushTrace()
+		if !startsTraceback(text) {
+			w.log.Info(text)
+			return
+		}
+	}
+	w.trace.add(text)
+}
+
+func (w *lineLogger) flushTrace() {
+	if lines := w.trace.lines; len(lines) == 1 {
+		w.log.Info(lines[0])
+	} else if len(lines) > 1 {
+		w.log.Info(lines[0], "stack", strings.Join(lines[1:], "\n"))
+	}
+	w.trace = traceback{}
 }

@@ -21,7 +21,11 @@ type recorder struct {
 func (*recorder) Enabled(context.Context, slog.Level) bool { return true }
 
 func (r *recorder) Handle(_ context.Context, record slog.Record) error {
-	r.lines = append(r.lines, time.Since(r.start).String()+" "+record.Message)
+	line := time.Since(r.start).String() + " " + record.Message
+	for attr := range record.Attrs {
+		line += " " + attr.String()
+	}
+	r.lines = append(r.lines, line)
 	return nil
 }
 
@@ -45,6 +49,10 @@ func TestLineLogger(t *testing.T) {
 		"a progress bar that stalls": {
 			[]string{"0%\r1%\r2%\r", "", "", "", ""},
 			[]string{"0s 0%", "1s 2%"},
+		},
+		"a stack trace in pieces": {
+			[]string{"Error: x\n", "  at f\n", "  at g\n", "", "", ""},
+			[]string{"1.6s Error: x stack=  at f\n  at g"},
 		},
 		"a character at the limit": {[]string{long + "é\n"}, []string{"0s " + long[:maxLineBytes-3], "0s xxé"}},
 	} {
