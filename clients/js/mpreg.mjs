@@ -3354,6 +3354,8 @@ class Config {
   #urls;
   #options;
   #environment = readEnvironment();
+  /** Set in a supervised worker, whose node takes indented lines for the rest of a stack trace. */
+  #format;
 
   constructor(urls, options) {
     checkOptions("Cluster", options, clusterOptionTypes);
@@ -3375,7 +3377,13 @@ class Config {
       throw new RangeError("connectTimeout must be positive, and keepalive not negative");
     this.log = (message, error) => {
       try {
-        (options.log ?? console.error)(`mpreg: ${message}`, ...(error === undefined ? [] : [error]));
+        const parts = error === undefined ? [`mpreg: ${message}`] : [`mpreg: ${message}`, error];
+        if (options.log)
+          options.log(...parts);
+        else if (this.#format)
+          console.error(this.#format(...parts).replaceAll("\n", "\n  "));
+        else
+          console.error(...parts);
       }
       catch {
         // A failing logger must not break the connection, and there is nowhere left to report it.
@@ -3385,6 +3393,8 @@ class Config {
 
   /** Reads the current settings. Files are read for each connection, so that rotated certificates take effect. */
   async target() {
+    if (this.#environment?.MPREG_SUPERVISED)
+      this.#format ??= (await load("node:util")).format;
     const { token, tokenFile, tls } = this.#options;
     const explicitToken = tokenSource(token, tokenFile);
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
@@ -3767,11 +3777,26 @@ class Connection {
 
 // src/printing.ts
 
-// Keeps header values and claims out of console.log and JSON.stringify.
+// Describes exceptions, and keeps header values and claims out of console.log and JSON.stringify.
 // Worker threads run a copy of this file, so it imports only types.
 
 /** The method that Node.js calls to print an object. */
 const customInspect = Symbol.for("nodejs.util.inspect.custom");
+
+/** Prefixes the message of an exception with its type, unless that is only Error. */
+function withErrorType(thrown, message) {
+  try {
+    if (!(thrown instanceof Error))
+      return message;
+    const type = thrown.name === "Error" ? thrown.constructor.name : thrown.name; // a subclass need not set its name
+    if (!type || type === "Error")
+      return message;
+    return message ? `${type}: ${message}` : `${type}`;
+  }
+  catch {
+    return message; // a getter has thrown
+  }
+}
 
 /** Returns the names of headers or claims, with their values masked. */
 function maskValues(values) {
@@ -4168,7 +4193,8 @@ class Invocation {
     if (!declined && code < firstApplicationCode)
       this.#log(thrown);
     const executed = declined ? "no" : undefined;
-    const message = messageOf(thrown);
+    const ours = thrown instanceof MpregError || thrown === this.#canceled.signal.reason;
+    const message = ours ? messageOf(thrown) : withErrorType(thrown, messageOf(thrown));
     try {
       const { details } = (thrown ?? {});
       return this.#encode({ executed, error: { code, message, details: sendableDetails(details) } });
@@ -4784,6 +4810,19 @@ function unsendable(what, path, hint = "") {
   return new TypeError(\`cannot send \${what}\${path.length > 0 ? \` at \${pointerTo(path)}\` : ""}\${hint}\`);
 }
 const customInspect = Symbol.for("nodejs.util.inspect.custom");
+function withErrorType(thrown, message) {
+  try {
+    if (!(thrown instanceof Error))
+      return message;
+    const type = thrown.name === "Error" ? thrown.constructor.name : thrown.name;
+    if (!type || type === "Error")
+      return message;
+    return message ? \`\${type}: \${message}\` : \`\${type}\`;
+  }
+  catch {
+    return message;
+  }
+}
 function maskValues(values) {
   return Object.fromEntries(Object.keys(values).map((name) => [name, "…"]));
 }
@@ -4857,7 +4896,9 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     reply(await handle(message));
   } catch (e) {
     const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
-    const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
+    const text = String(e?.message ?? e);
+    const coded = e?.name === "MpregError" || e?.code > 1000; // a DOMException has a small code of its own
+    const failure = { code: e?.code, message: coded ? text : withErrorType(e, text), stack: e?.stack, busy };
     try {
     reply({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
     } catch {

@@ -33,7 +33,7 @@ func wantOutput(missing map[string]error) string {
 	}
 	if missing["Python"] == nil {
 		fmt.Fprintln(&b, `survey: {Mean:3.67 Median:3 Longest:[three]}`)
-		fmt.Fprintln(&b, `error:  mpreg: failed: no words, nothing to survey (function "survey", node "go", executed)`)
+		fmt.Fprintln(&b, `error:  mpreg: failed: ValueError: no words, nothing to survey (function "survey", node "go", executed)`)
 	}
 	if len(missing) > 0 {
 		fmt.Fprintln(&b, "graph:  skipped (needs both workers)")

@@ -128,7 +128,11 @@ func plainError(c *cell) {
 	p := c.newProbe()
 	got := c.do(call("fail", p.key, "plain"))
 	c.wantError(got, mpreg.Failed, yes)
-	c.wantJSON(got.Err.Message, "boom")
+	want := "boom"
+	if c.executor == pythonWorker {
+		want = "RuntimeError: boom"
+	}
+	c.wantJSON(got.Err.Message, want)
 	c.wantRuns(p, 1)
 }
 

@@ -28,6 +28,8 @@ export class Config {
   readonly #urls?: string[];
   readonly #options: ClusterOptions;
   readonly #environment = readEnvironment();
+  /** Set in a supervised worker, whose node takes indented lines for the rest of a stack trace. */
+  #format?: (...parts: unknown[]) => string;
 
   constructor(urls: URLs | undefined, options: ClusterOptions) {
     checkOptions("Cluster", options, clusterOptionTypes);
@@ -45,7 +47,10 @@ export class Config {
     if (!(this.connectTimeout > 0 && this.keepalive >= 0)) throw new RangeError("connectTimeout must be positive, and keepalive not negative");
     this.log = (message, error) => {
       try {
-        (options.log ?? console.error)(`mpreg: ${message}`, ...(error === undefined ? [] : [error]));
+        const parts: Parameters<Log> = error === undefined ? [`mpreg: ${message}`] : [`mpreg: ${message}`, error];
+        if (options.log) options.log(...parts);
+        else if (this.#format) console.error(this.#format(...parts).replaceAll("\n", "\n  "));
+        else console.error(...parts);
       } catch {
         // A failing logger must not break the connection, and there is nowhere left to report it.
       }
@@ -54,6 +59,7 @@ export class Config {
 
   /** Reads the current settings. Files are read for each connection, so that rotated certificates take effect. */
   async target(): Promise<Target> {
+    if (this.#environment?.MPREG_SUPERVISED) this.#format ??= (await load("node:util")).format;
     const { token, tokenFile, tls } = this.#options;
     const explicitToken = tokenSource(token, tokenFile);
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.

@@ -3,7 +3,7 @@ import { nextTurn, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
 import { Input } from "./input.js";
 import { encodeMessage } from "./messages.js";
-import { PrintableCall } from "./printing.js";
+import { PrintableCall, withErrorType } from "./printing.js";
 import { ItemSender } from "./sender.js";
 import { Source } from "./source.js";
 import { inputEnded, isStream, normalize } from "./values.js";
@@ -221,7 +221,8 @@ export class Invocation {
     const declined = thrown instanceof Busy && this.#yielded === 0 && !this.#input?.pulled;
     if (!declined && code < firstApplicationCode) this.#log(thrown);
     const executed = declined ? "no" : undefined;
-    const message = messageOf(thrown);
+    const ours = thrown instanceof MpregError || thrown === this.#canceled.signal.reason;
+    const message = ours ? messageOf(thrown) : withErrorType(thrown, messageOf(thrown));
     try {
       const { details } = (thrown ?? {}) as { details?: unknown };
       return this.#encode({ executed, error: { code, message, details: sendableDetails(details) } });

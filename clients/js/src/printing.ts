@@ -1,10 +1,22 @@
-// Keeps header values and claims out of console.log and JSON.stringify.
+// Describes exceptions, and keeps header values and claims out of console.log and JSON.stringify.
 // Worker threads run a copy of this file, so it imports only types.
 
 import type { WireCall } from "./protocol.js";
 
 /** The method that Node.js calls to print an object. */
 export const customInspect: unique symbol = Symbol.for("nodejs.util.inspect.custom");
+
+/** Prefixes the message of an exception with its type, unless that is only Error. */
+export function withErrorType(thrown: unknown, message: string): string {
+  try {
+    if (!(thrown instanceof Error)) return message;
+    const type = thrown.name === "Error" ? thrown.constructor.name : thrown.name; // a subclass need not set its name
+    if (!type || type === "Error") return message;
+    return message ? `${type}: ${message}` : `${type}`;
+  } catch {
+    return message; // a getter has thrown
+  }
+}
 
 /** Returns the names of headers or claims, with their values masked. */
 export function maskValues(values: object): Record<string, string> {

@@ -75,7 +75,9 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
       reply(await handle(message));
     } catch (e) {
       const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
-      const failure = { code: e?.code, message: String(e?.message ?? e), stack: e?.stack, busy };
+      const text = String(e?.message ?? e);
+      const coded = e?.name === "MpregError" || e?.code > 1000; // a DOMException has a small code of its own
+      const failure = { code: e?.code, message: coded ? text : withErrorType(e, text), stack: e?.stack, busy };
       try {
         reply({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
       } catch {

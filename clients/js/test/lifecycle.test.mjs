@@ -157,6 +157,19 @@ test("a supervised worker exits when its input closes, despite a timer", async (
   assert.equal((await child.ended).status, 0);
 });
 
+test("a supervised worker indents all of an exception, so that its node logs one record", async (t) => {
+  const node = await fakeNode(t);
+  const program = `console.error = console.log; new Cluster("${node.url}").offer({ f() { throw new TypeError("two\\nlines"); } });`;
+  const child = script(t, program, { env: { MPREG_SUPERVISED: "1" } });
+  const peer = await node.next();
+  await peer.answer();
+  peer.call("w", "f");
+  await peer.next();
+  child.stdin.end();
+  await peer.answer();
+  assert.match((await child.ended).output, /^mpreg: function "f" failed: TypeError: two\n {2}lines\n( +at .*\n)+$/);
+});
+
 test("TLS mistakes are explained", async (t) => {
   assert.throws(() => new Cluster([], { tls: { ca: "ca.pem" } }), /"ca" must be PEM text, not a file name/);
   const node = await fakeNode(t, { accept: () => false, status: 401 });

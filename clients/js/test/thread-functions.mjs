@@ -14,6 +14,20 @@ export function value(what) {
   return { url: new URL("http://a/b"), account: new Account(), method() {}, bytes: Buffer.from("hi"), big: 2n ** 60n };
 }
 
+class QuotaError extends Error {}
+
+export function fail(what) {
+  throw {
+    builtin: new RangeError("too far"),
+    subclass: new QuotaError("used up"),
+    silent: new QuotaError(),
+    named: new DOMException("too late", "TimeoutError"),
+    plain: new Error("no luck"),
+    coded: new MpregError(2001, "sold out"),
+    text: "only text",
+  }[what];
+}
+
 export function* count(n) {
   for (let i = 0; i < n; i++) yield i;
   if (n === 1) throw new MpregError(2002, "late");

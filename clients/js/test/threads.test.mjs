@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { client, failure, fakeNode } from "./support.mjs";
+import { fail } from "./thread-functions.mjs";
 import { serving } from "./workers.mjs";
 
 const module = new URL("thread-functions.mjs", import.meta.url);
@@ -10,6 +11,21 @@ test("a thread's result is converted like any other", async (t) => {
   assert.match((await call("value")).text, /"answer":{"url":"http:\/\/a\/b","account":{"id":1},"bytes":"aGk=","big":1152921504606846976}/);
   assert.deepEqual((await call("value", { args: ["details"] })).error.details, { account: { id: 1 } });
   assert.equal((await call("value", { args: ["unsendable"] })).error.code, 1002);
+});
+
+test("an exception shows its type, in a thread or not", async (t) => {
+  const { call } = await serving(t, { inline: fail, fail: { module } });
+  for (const [what, want] of Object.entries({
+    builtin: "RangeError: too far",
+    subclass: "QuotaError: used up",
+    silent: "QuotaError",
+    named: "TimeoutError: too late",
+    plain: "no luck",
+    coded: "sold out",
+    text: "only text",
+  })) {
+    for (const name of ["inline", "fail"]) assert.equal((await call(name, { args: [what] })).error.message, want, name);
+  }
 });
 
 test("a generator in a thread is a stream that can fail and be canceled", async (t) => {

@@ -47,7 +47,7 @@ test("an exception is logged with its stack, and an application error is not", a
   peer.call("w1", "expected");
   assert.deepEqual((await peer.next()).error, { code: 2001, message: "no", details: { tray: 2 } });
   peer.call("w2", "buggy");
-  assert.deepEqual((await peer.next()).error, { code: 1003, message: "bug" });
+  assert.deepEqual((await peer.next()).error, { code: 1003, message: "TypeError: bug" });
   assert.deepEqual(cluster.logged.values, [{ message: 'mpreg: function "buggy" failed:', error: bug }]);
 });
 

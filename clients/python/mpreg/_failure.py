@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import logging
+import os
+import textwrap
+import traceback
 from typing import Any
 
-from ._errors import FAILED, Busy, Error
+from ._errors import FAILED, Busy, Error, log
 from ._values import encode, json_form
 
 _SHORTENED = 1024  # characters that remain of the message of an oversized error
@@ -19,6 +23,22 @@ def describe(error: BaseException) -> str:
         return str(error) or type(error).__name__
     except Exception:
         return type(error).__name__
+
+
+def _describe_with_type(error: BaseException) -> str:
+    """Returns the last line of a traceback. Without its type, a KeyError would be only the key."""
+    name, text = type(error).__name__, describe(error)
+    return name if text == name else f"{name}: {text}"
+
+
+def _indent_traceback(record: logging.LogRecord) -> bool:
+    """Shows a supervising node where a traceback ends, even if the exception's message has several lines."""
+    if record.exc_info and os.environ.get("MPREG_SUPERVISED"):
+        record.exc_text = textwrap.indent("".join(traceback.format_exception(*record.exc_info)).rstrip(), "  ")
+    return True
+
+
+log.addFilter(_indent_traceback)
 
 
 def encode_failure(u: str, error: BaseException, began: bool, limit: int) -> str:
@@ -37,7 +57,7 @@ def encode_failure(u: str, error: BaseException, began: bool, limit: int) -> str
 def _fields(error: BaseException) -> tuple[int, str, str]:
     """Returns the code, the message and the JSON text of the details."""
     if not isinstance(error, Error):
-        return FAILED, describe(error), "{}"
+        return FAILED, _describe_with_type(error), "{}"
     try:
         code, message = int(error.code), str(error.message)
         details = {str(key): _detail(value) for key, value in error.details.items()}

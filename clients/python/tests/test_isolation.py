@@ -18,6 +18,10 @@ def ping():
     return "pong"
 
 @mpreg.function
+def fail(error):
+    raise eval(error)
+
+@mpreg.function
 def endless():
     while True:
         yield 1
@@ -113,11 +117,29 @@ class IsolationTest(WithNodes):
         for fields in {}, {"stream": True, "window": 9}:
             self.assertEqual([self.call("busy", items, **fields).get("executed") for items in (0, 1)], ["no", None])
 
+    def test_exception_shows_its_type(self):
+        self.start()
+        for error, message in {
+            "KeyError('cents')": "KeyError: 'cents'",
+            "TimeoutError()": "TimeoutError",
+            "type('Mute', (Exception,), {'__str__': None})()": "Mute",
+            "mpreg.Error(2001, 'sold out')": "sold out",
+        }.items():
+            self.assertEqual(self.call("fail", error)["error"]["message"], message)
+
+    def test_traceback_is_indented_for_the_node(self):
+        self.start()
+        self.call("fail", r"ValueError('two\nlines')")
+        self.assertRegex(
+            self.stop(), r"(?m)^mpreg: function 'fail' failed\n  Traceback.*\n(  .*\n)+  ValueError: two\n  lines$"
+        )
+
     def test_exit_in_a_task(self):
         for serve in "mpreg.serve()", "asyncio.run(mpreg.Worker().serve())":
             with self.subTest(serve):
                 self.start(serve)
-                self.assertEqual(self.call("spawn", True)["error"]["message"], "a task called sys.exit(3)")
+                error = self.call("spawn", True)["error"]
+                self.assertEqual(error["message"], "RuntimeError: a task called sys.exit(3)")
                 self.assertEqual(self.call("spawn", False)["answer"], "done")
                 self.assertNotIn("never awaited", self.stop())
 
