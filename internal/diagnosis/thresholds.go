@@ -1,6 +1,10 @@
 package diagnosis
 
-import "time"
+import (
+	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
+)
 
 // The thresholds of the rules. A test of dashboards/alerts.yml checks that the alerts use the same.
 const (
@@ -23,10 +27,10 @@ const (
 
 	// A worker or node is in a crash loop if it has crashed CrashLoopCrashes times within CrashLoopWindow.
 	CrashLoopCrashes = 3
-	CrashLoopWindow  = 10 * time.Minute
+	CrashLoopWindow  = health.CrashWindow
 
 	// CertificateWarning is how long before its expiry a certificate becomes a problem.
-	CertificateWarning = 14 * 24 * time.Hour
+	CertificateWarning = health.CertificateWarning
 
 	// RecentFor is how long a function's latest error is listed. A function may be called less often than it is sampled.
 	RecentFor = 5 * time.Minute

@@ -1,0 +1,103 @@
+package diagnosis_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+)
+
+type (
+	node     = diagnosis.Node
+	activity = mpreg.Activity
+)
+
+var now = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
+
+func ago(d time.Duration) time.Time { return now.Add(-d) }
+
+// Buckets of the latency histogram, named after their medians.
+const (
+	us12  = 4
+	ms12  = 14
+	ms98  = 17
+	ms393 = 19
+	s2    = 21
+	s25   = 25
+)
+
+// took returns a histogram with n calls in one bucket.
+func took(n int64, bucket int) []int64 { return append(make([]int64, bucket), n) }
+
+// ran returns the activity of a function that has run n times.
+func ran(name string, n int64, bucket int, locs ...string) activity {
+	return activity{Name: name, Locs: locs, Took: took(n, bucket)}
+}
+
+// alive returns a node whose counters have grown to the given ones in a second. It provides what has run on it.
+func alive(name string, entries ...activity) node {
+	n := node{
+		Member: mpreg.Member{ID: name, Name: name, State: mpreg.MemberAlive, Since: ago(time.Hour)},
+		Status: mpreg.Status{CPUs: 1}, Activity: entries, Increase: entries, Seconds: 1,
+	}
+	for i := range entries {
+		if a := &entries[i]; len(a.Took) > 0 {
+			n.Member.Functions = append(n.Member.Functions, mpreg.FunctionInfo{Name: a.Name, Locs: a.Locs})
+		}
+	}
+	return n
+}
+
+// idle returns a node whose counters have not changed.
+func idle(name string, entries ...activity) node {
+	return with(alive(name, entries...), func(n *node) { n.Increase = nil })
+}
+
+// gone returns a node that entered a state some time ago.
+func gone(name string, state mpreg.MemberState, since time.Duration) node {
+	return node{Member: mpreg.Member{ID: name + " before", Name: name, State: state, Since: ago(since)}}
+}
+
+func with(n node, change func(*node)) node {
+	change(&n)
+	return n
+}
+
+func withErrors(n node, errors ...mpreg.RequestRecord) node {
+	n.Errors = errors
+	return n
+}
+
+func failure(function, on string, code mpreg.Code, message string, age time.Duration, locs ...string) mpreg.RequestRecord {
+	return mpreg.RequestRecord{Code: code, Error: &mpreg.ErrorRecord{Function: function, Locs: locs, Node: on, Message: message, Count: 1, Time: ago(age)}}
+}
+
+// A scenario is the nodes of a cluster and their problems, each as "severity: title. detail [message]".
+type scenario struct {
+	nodes []node
+	want  []string
+}
+
+func check(t *testing.T, scenarios map[string]scenario) {
+	t.Helper()
+	for name, s := range scenarios {
+		t.Run(name, func(t *testing.T) {
+			var got, keys []string
+			for _, p := range diagnosis.Diagnose(&diagnosis.Sample{Time: now, Nodes: s.nodes}) {
+				got = append(got, strings.TrimSuffix(p.Severity()+": "+p.Title+". "+p.Detail+" ["+p.Message+"]", " []"))
+				if slices.Contains(keys, p.Key) {
+					t.Errorf("two problems have the key %q", p.Key)
+				}
+				keys = append(keys, p.Key)
+			}
+			if diff := cmp.Diff(s.want, got); diff != "" {
+				t.Errorf("(-want +got):\n%s\ngot:\n%s", diff, strings.Join(got, "\n"))
+			}
+		})
+	}
+}

@@ -1,0 +1,174 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A Kind is a class of problems. The web UI shows it as a label.
+type Kind string
+
+// The kinds of problems. docs/operations/troubleshooting.md says when each is listed.
+const (
+	NoProvider      Kind = "no provider"
+	Unroutable      Kind = "unroutable"
+	Failing         Kind = "failing"
+	TimedOut        Kind = "timed out"
+	Rejected        Kind = "rejected"
+	Signature       Kind = "signature"
+	LongRunning     Kind = "long-running"
+	Slow            Kind = "slow"
+	Unknown         Kind = "unknown"
+	Recent          Kind = "recent"
+	Dead            Kind = "dead"
+	Suspect         Kind = "suspect"
+	NotResponding   Kind = "not responding"
+	NodeCrashLoop   Kind = "crash loop"
+	WorkerCrashLoop Kind = "worker crash loop"
+	Certificate     Kind = "certificate"
+)
+
+// A Problem is something in a cluster that needs an operator's attention. Its texts quote names and messages, which
+// may contain any character. The web UI receives it as JSON.
+type Problem struct {
+	Key      string `json:"key"` // identifies it across samples
+	Kind     Kind   `json:"kind"`
+	Critical bool   `json:"critical"`
+	Title    string `json:"title"`  // what is wrong, and where
+	Detail   string `json:"detail"` // whole sentences
+
+	Function string     `json:"function,omitempty"`
+	Shards   [][]string `json:"shards,omitempty"` // the locs of each; none if it affects the whole function
+	NodeIDs  []string   `json:"nodes,omitempty"`
+	Nodes    []string   `json:"-"` // their names
+
+	// Message is that of the latest error that belongs to the problem. Quotes is set if there can be one.
+	Message string `json:"message,omitempty"`
+	Quotes  bool   `json:"quotes,omitempty"`
+
+	latest time.Time // of the errors of a Recent problem
+}
+
+// Severity returns "critical", "warning", or "recent" for errors that may have stopped.
+func (p *Problem) Severity() string {
+	switch {
+	case p.Critical:
+		return "critical"
+	case p.Kind == Recent:
+		return "recent"
+	}
+	return "warning"
+}
+
+// rank orders problems by urgency. Unknown names come late, because callers can make them up.
+func (p *Problem) rank() int {
+	switch {
+	case p.Critical:
+		return 0
+	case p.Kind == Unknown:
+		return 2
+	case p.Kind == Recent:
+		return 3
+	}
+	return 1
+}
+
+// on sets the nodes of a problem.
+func (p *Problem) on(nodes ...*Node) *Problem {
+	nodes = slices.Compact(slices.SortedFunc(slices.Values(nodes), func(a, b *Node) int {
+		return cmp.Or(compareNames(a.Member.Name, b.Member.Name), strings.Compare(a.Member.ID, b.Member.ID))
+	}))
+	for _, n := range nodes {
+		p.NodeIDs = append(p.NodeIDs, n.Member.ID)
+		p.Nodes = append(p.Nodes, n.Member.Name)
+	}
+	return p
+}
+
+// Diagnose returns the problems of a sample, the most urgent first.
+func Diagnose(s *Sample) []*Problem {
+	functions := functionsOf(s)
+	var known, unknown []*function
+	for _, f := range functions {
+		if f.isUnknown() {
+			unknown = append(unknown, f)
+		} else {
+			known = append(known, f)
+		}
+	}
+	problems := nodeProblems(s, known) // first, because they may be the cause of the others
+	for _, f := range known {
+		problems = append(problems, f.problems(s)...)
+	}
+	problems = append(problems, unknownProblems(s, unknown)...)
+	problems = filter(problems, func(p *Problem) bool { return p != nil })
+	slices.SortStableFunc(problems, func(a, b *Problem) int { return cmp.Or(a.rank()-b.rank(), b.latest.Compare(a.latest)) })
+	return problems
+}
+
+// problems applies the rules for functions. A rule that finds nothing returns nil.
+func (f *function) problems(s *Sample) []*Problem {
+	errors := append(f.noProvider(), f.unroutable(), f.failing(), f.timedOut(), f.rejected())
+	if cmp.Or(errors...) == nil {
+		errors = append(errors, f.earlierErrors(s))
+	}
+	return append(errors, f.hung(), f.slow())
+}
+
+// A finding is a problem of a function, before it is worded with its location.
+type finding struct {
+	kind      Kind
+	critical  bool
+	predicate string // follows the function's name in the title
+	detail    string
+	shards    []*shard
+	nodes     []*Node
+	quotes    func(*RecentError) bool // selects the errors that belong to it; may be nil
+}
+
+func (f *function) problem(found *finding) *Problem {
+	p := &Problem{Key: f.key(found.kind), Kind: found.kind, Critical: found.critical, Detail: found.detail, Function: f.name}
+	p.on(found.nodes...)
+	for _, s := range found.shards {
+		p.Shards = append(p.Shards, append([]string{}, s.locs...))
+	}
+	p.Title = FunctionLabel(f.name) + " " + found.predicate + after("at", labels(found.shards)) + after("on", p.Nodes)
+	if p.Quotes = found.quotes != nil; p.Quotes {
+		p.Message = f.latestMessage(found)
+	}
+	return p
+}
+
+func (f *function) key(kind Kind) string { return string(kind) + ": " + f.name }
+
+func (f *function) latestMessage(found *finding) string {
+	at := atAny(found.shards)
+	for _, e := range f.errors {
+		if found.quotes(e) && at(e.Locs) {
+			return e.Message
+		}
+	}
+	return ""
+}
+
+// atAny returns a test of whether the locs of an error or a registration may be those of one of the shards. No
+// shards mean the whole function.
+func atAny(shards []*shard) func(locs []string) bool {
+	anywhere := len(shards) == 0
+	byFirstLoc := make(map[string][]*shard)
+	for _, s := range shards {
+		if len(s.locs) == 0 {
+			anywhere = true
+		} else {
+			byFirstLoc[s.locs[0]] = append(byFirstLoc[s.locs[0]], s)
+		}
+	}
+	return func(locs []string) bool {
+		within := func(s *shard) bool {
+			return !slices.ContainsFunc(s.locs, func(loc string) bool { return !slices.Contains(locs, loc) })
+		}
+		return anywhere || slices.ContainsFunc(locs, func(loc string) bool { return slices.ContainsFunc(byFirstLoc[loc], within) })
+	}
+}

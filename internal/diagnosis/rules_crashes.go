@@ -1,0 +1,86 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg"
+)
+
+// nodeCrashLoop finds the nodes that keep crashing, whether or not they are up at the moment.
+func nodeCrashLoop(nodes []*Node) *Problem {
+	nodes = filter(nodes, func(n *Node) bool { return n.Member.RecentCrashes >= CrashLoopCrashes })
+	if len(nodes) == 0 {
+		return nil
+	}
+	worst := slices.MaxFunc(nodes, func(a, b *Node) int { return cmp.Compare(a.Member.RecentCrashes, b.Member.RecentCrashes) })
+	p := stateProblem(NodeCrashLoop, "in a crash loop", nodes)
+	p.Critical = true
+	p.Detail = fmt.Sprintf("%s crashed %d times in the last %s.", worst.Member.Name, worst.Member.RecentCrashes, duration(CrashLoopWindow))
+	if worst.Status.UptimeSeconds > 0 {
+		p.Detail += " It has been up for " + age(milliseconds(1e3*worst.Status.UptimeSeconds)) + "."
+	}
+	return p
+}
+
+// A pool is the workers of one node that run the same command. Their crashes add up, because calls that kill a
+// worker go to each in turn.
+type pool struct {
+	node    *Node
+	crashes int                 // recent ones
+	last    *mpreg.WorkerStatus // the worker that crashed last
+}
+
+// poolsOf returns the pools of a node that had crashes, by command.
+func poolsOf(n *Node) map[string]*pool {
+	pools := make(map[string]*pool)
+	for i := range n.Status.Workers {
+		w := &n.Status.Workers[i]
+		if w.RecentCrashes == 0 {
+			continue
+		}
+		p := cmp.Or(pools[w.Command], &pool{node: n, last: w})
+		p.crashes += w.RecentCrashes
+		if w.LastExitAt.After(p.last.LastExitAt) {
+			p.last = w
+		}
+		pools[w.Command] = p
+	}
+	return pools
+}
+
+// workerCrashLoops returns a problem for each command whose workers keep crashing on some nodes.
+func workerCrashLoops(s *Sample, nodes []*Node) []*Problem {
+	looping := make(map[string][]*pool)
+	for _, n := range nodes {
+		for command, p := range poolsOf(n) {
+			if p.crashes >= CrashLoopCrashes {
+				looping[command] = append(looping[command], p)
+			}
+		}
+	}
+	var problems []*Problem
+	for _, command := range slices.Sorted(maps.Keys(looping)) {
+		problems = append(problems, workerCrashLoop(s, command, looping[command]))
+	}
+	return problems
+}
+
+func workerCrashLoop(s *Sample, command string, pools []*pool) *Problem {
+	var nodes []*Node
+	crashes := 0
+	for _, p := range pools {
+		nodes = append(nodes, p.node)
+		crashes += p.crashes
+	}
+	last := slices.MaxFunc(pools, func(a, b *pool) int { return a.last.LastExitAt.Compare(b.last.LastExitAt) }).last
+	p := &Problem{
+		Key: string(WorkerCrashLoop) + ": " + command, Kind: WorkerCrashLoop, Critical: true,
+		Title: fmt.Sprintf("Worker %s is in a crash loop%s", command, after("on", nodeNames(nodes))),
+		Detail: fmt.Sprintf("It crashed %d times in the last %s. Last exit, %s ago: %s.",
+			crashes, duration(CrashLoopWindow), age(s.Time.Sub(last.LastExitAt)), last.LastExit),
+	}
+	return p.on(nodes...)
+}

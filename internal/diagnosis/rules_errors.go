@@ -1,0 +1,280 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg"
+)
+
+// noProvider returns a problem for each cause for which shards have lost their last provider.
+func (f *function) noProvider() []*Problem {
+	byCause := make(map[string][]*shard)
+	for _, s := range f.shards {
+		if s.loss.Cause != "" {
+			byCause[s.loss.Cause] = append(byCause[s.loss.Cause], s)
+		}
+	}
+	var problems []*Problem
+	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
+		shards := byCause[cause]
+		all := sum(shards)
+		detail := lastProviders(shards)
+		if all.Errors > 0 {
+			detail = sentences(detail, rate(all.Errors)+" calls/s fail.", partialAnswers(all.Partial))
+		}
+		p := f.problem(&finding{
+			kind: NoProvider, predicate: "has no provider", shards: shards, detail: detail,
+			critical: all.Errors > 0 || cause == died || cause == disconnected, // the other causes may be deliberate
+		})
+		p.Key = cause + ", " + p.Key
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// lastProviders says what became of the providers of shards that were lost for the same cause.
+func lastProviders(shards []*shard) string {
+	byNode := make(map[string]Loss)
+	for _, s := range shards {
+		byNode[s.loss.Node] = byNode[s.loss.Node].Merge(s.loss)
+	}
+	var events []string
+	for _, loss := range byNode {
+		events = append(events, loss.describe())
+	}
+	text := "Last provider: " + abbreviate(events)
+	if len(events) > 1 {
+		text = "Last providers: " + abbreviate(events)
+	}
+	if shards[0].loss.Cause == unregistered {
+		text += ", or its worker stopped"
+	}
+	return text + "."
+}
+
+func (l Loss) describe() string {
+	node := cmp.Or(l.Node, "its node")
+	switch l.Cause {
+	case unregistered:
+		return fmt.Sprintf("unregistered on %s %s ago", node, age(l.Age))
+	case disconnected:
+		return fmt.Sprintf("a worker on %s disconnected %s ago", node, age(l.Age))
+	}
+	return fmt.Sprintf("%s %s %s ago", node, l.Cause, age(l.Age))
+}
+
+func partialAnswers(perSecond float64) string {
+	if perSecond == 0 {
+		return ""
+	}
+	return rate(perSecond) + " calls/s are missing from partial answers."
+}
+
+// unroutable finds calls that reach no provider, although none is known to be lost.
+func (f *function) unroutable() *Problem {
+	shards := f.shardsWhere(func(s *shard) bool { return s.loss.Cause == "" && s.total.Unroutable > 0 })
+	if len(shards) == 0 {
+		return nil
+	}
+	errors := sum(shards).Unroutable
+	return f.problem(&finding{
+		kind: Unroutable, predicate: "is unroutable", shards: shards, quotes: (*RecentError).isUnroutable,
+		critical: len(f.providers) > 0 && errors >= CriticalErrorShare*f.total.Calls(),
+		detail:   rate(errors) + " calls/s find no provider.",
+	})
+}
+
+// failing finds errors of the function itself, even if retries hide them from callers.
+func (f *function) failing() *Problem {
+	all := &f.total
+	// Calls that time out, and on older nodes those with invalid arguments, also count as failures where they ran.
+	if all.ownErrors() == 0 && all.Failures <= 2*(all.TimedOut+all.Rejected) {
+		return nil
+	}
+	var worstNode, worstShard float64
+	for _, figures := range f.onNode {
+		worstNode = max(worstNode, figures.failedShare())
+	}
+	for _, s := range f.shards {
+		worstShard = max(worstShard, s.total.failedShare())
+	}
+	worst := max(worstNode, worstShard, share(all.ownErrors(), all.Calls()))
+	if worst < ErrorShare {
+		return nil
+	}
+	// Background errors elsewhere must not dilute the location.
+	const dilution = 4
+	nodes := f.nodesWhere(func(x *Figures) bool { return x.failedShare() > worstNode/dilution })
+	shards := f.affectedShards(func(x *Figures) bool { return x.failedShare() > worstShard/dilution })
+	names := nodeNames(nodes)
+	return f.problem(&finding{
+		kind: Failing, predicate: "fails", shards: shards, nodes: nodes, critical: worst >= CriticalErrorShare,
+		detail: sentences(failedThere(max(worstNode, worstShard), len(nodes) > 1 || len(shards) > 1), callersSee(all), f.ownSignature(nodes)),
+		quotes: func(e *RecentError) bool {
+			other := e.isTimeout() || e.Code == mpreg.NotFound || all.Rejected > 0 && e.isRejection()
+			return !other && (len(names) == 0 || slices.Contains(names, e.Node))
+		},
+	})
+}
+
+func failedThere(worst float64, several bool) string {
+	switch {
+	case worst == 0:
+		return ""
+	case several:
+		return "Up to " + percent(worst) + " of the calls there fail."
+	}
+	return percent(worst) + " of the calls there fail."
+}
+
+func callersSee(all *Figures) string {
+	own := all.ownErrors()
+	if own == 0 {
+		return "Callers do not see these errors."
+	}
+	text := fmt.Sprintf("Callers see %s errors/s, %s of all its calls.", rate(own), percent(share(own, all.Calls())))
+	if all.Unroutable+all.TimedOut+all.Rejected > 0 { // which may be the partial ones
+		return text
+	}
+	return sentences(text, partialAnswers(all.Partial))
+}
+
+func (f *function) timedOut() *Problem {
+	found := f.callerErrors(func(x *Figures) float64 { return x.TimedOut })
+	if found == nil {
+		return nil
+	}
+	found.kind, found.predicate, found.quotes = TimedOut, "times out", (*RecentError).isTimeout
+	return f.problem(found)
+}
+
+func (f *function) rejected() *Problem {
+	found := f.callerErrors(func(x *Figures) float64 { return x.Rejected })
+	if found == nil {
+		return nil
+	}
+	found.kind, found.predicate, found.quotes = Rejected, "rejects calls", (*RecentError).isRejection
+	return f.problem(cmp.Or(f.signatureMismatch(found), found))
+}
+
+// callerErrors starts a finding if one kind of error is frequent at the function or at one of its shards.
+func (f *function) callerErrors(errors func(*Figures) float64) *finding {
+	part := func(x *Figures) float64 { return share(errors(x), x.Calls()) }
+	worst := part(&f.total)
+	for _, s := range f.shards {
+		worst = max(worst, part(&s.total))
+	}
+	if worst < ErrorShare {
+		return nil
+	}
+	return &finding{
+		shards:   f.affectedShards(func(x *Figures) bool { return part(x) >= ErrorShare }),
+		critical: worst >= CriticalErrorShare,
+		detail:   fmt.Sprintf("%s calls/s, %s of all its calls.", rate(errors(&f.total)), percent(part(&f.total))),
+	}
+}
+
+// earlierErrors reports the function's latest error. It may be too rare for the rates to show, or older than they are.
+func (f *function) earlierErrors(s *Sample) *Problem {
+	if len(f.errors) == 0 || !s.isRecent(f.errors[0]) {
+		return nil
+	}
+	e := f.errors[0]
+	p := recent(s, e, f.key(Failing), FunctionLabel(f.name)+" had errors")
+	p.Function = f.name
+	if len(e.Locs) > 0 {
+		p.Shards = [][]string{e.Locs}
+	}
+	var nodes []*Node // the node of an unroutable call may only have looked for a provider
+	for _, registration := range f.providers {
+		if registration.node.Member.Name == e.Node && (!e.isUnroutable() || slices.Equal(registration.Locs, e.Locs)) {
+			nodes = append(nodes, registration.node)
+		}
+	}
+	p.on(nodes...)
+	p.Detail += after("at", e.Locs) + after("on", p.Nodes) + "."
+	return p
+}
+
+// isRecent reports whether an error is worth listing by itself. It is not until there are rates, which may show
+// that it belongs to a current problem.
+func (s *Sample) isRecent(e *RecentError) bool {
+	return s.Time.Sub(e.Time) < RecentFor && s.measured()
+}
+
+func (s *Sample) measured() bool {
+	for i := range s.Nodes {
+		if s.Nodes[i].Seconds > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// recent returns a problem for an error, with the key that it has while the error is frequent. The caller ends its detail.
+func recent(s *Sample, e *RecentError, key, title string) *Problem {
+	return &Problem{
+		Key: key, Kind: Recent, Title: title, Detail: "The latest was " + age(s.Time.Sub(e.Time)) + " ago",
+		Message: e.Message, Quotes: true, latest: e.Time,
+	}
+}
+
+// unknownProblems returns one problem for all calls to unknown functions, so that they cannot crowd out the others.
+// Such a function can also have errors from a provider that is long gone.
+func unknownProblems(s *Sample, functions []*function) []*Problem {
+	var problems []*Problem
+	var called []*function
+	var latest *RecentError
+	for _, f := range functions {
+		if f.total.Errors > 0 {
+			called = append(called, f)
+		}
+		if len(f.errors) == 0 {
+			continue
+		}
+		if e := f.errors[0]; e.Code != mpreg.NotFound && !e.isRejection() {
+			problems = append(problems, f.earlierErrors(s))
+		} else if latest == nil || e.Time.After(latest.Time) {
+			latest = e
+		}
+	}
+	switch {
+	case len(called) > 0:
+		problems = append(problems, unknownCalls(called, latest))
+	case latest != nil && s.isRecent(latest):
+		p := recent(s, latest, string(Unknown), unknownTitle)
+		p.Detail += "."
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+const unknownTitle = "Calls to unknown functions"
+
+// unknownCalls reports the current calls to unknown functions. latest may be nil.
+func unknownCalls(called []*function, latest *RecentError) *Problem {
+	var errors float64
+	var names []string
+	for _, f := range called {
+		errors += f.total.Errors
+		if f.name != "" {
+			names = append(names, f.name)
+		}
+	}
+	p := &Problem{Key: string(Unknown), Kind: Unknown, Title: unknownTitle, Quotes: true}
+	missing := cmp.Or(abbreviate(names), "their names")
+	if f := called[0]; len(called) == 1 && f.name != "" {
+		p.Function, p.Title, missing = f.name, f.name+" is unknown", "this name"
+		if latest = nil; len(f.errors) > 0 {
+			latest = f.errors[0]
+		}
+	}
+	p.Detail = fmt.Sprintf("%s calls/s fail. No node has registered %s.", rate(errors), missing)
+	if latest != nil {
+		p.Message = latest.Message
+	}
+	return p
+}

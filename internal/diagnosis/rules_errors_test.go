@@ -1,0 +1,132 @@
+package diagnosis_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+)
+
+// fails returns the activity of a function with 1000 runs, and the errors that its callers see.
+func fails(failed, seen int64, locs ...string) activity {
+	return activity{Name: "pay", Locs: locs, Took: took(1000, us12), Failed: failed, Errors: seen}
+}
+
+func TestErrors(t *testing.T) {
+	check(t, map[string]scenario{
+		"below the threshold": {[]node{alive("a", fails(9, 9))}, nil},
+		"at the threshold": {
+			[]node{alive("a", fails(10, 10))},
+			[]string{"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls."},
+		},
+		"at the critical threshold, hidden by retries": {
+			[]node{alive("a", fails(250, 0)), alive("b", fails(20, 0))},
+			[]string{"critical: pay fails on a. 25% of the calls there fail. Callers do not see these errors."},
+		},
+		"one shard": {
+			[]node{alive("a", fails(0, 0, "s=1"), fails(100, 100, "s=2"))},
+			[]string{"warning: pay fails at s=2 on a. 10% of the calls there fail. Callers see 100 errors/s, 5% of all its calls."},
+		},
+		"cancellations": {[]node{alive("a", activity{Name: "pay", Took: took(10, us12), Failed: 10, Canceled: 10})}, nil},
+		"an older node, which does not count its callers' errors": {
+			[]node{with(alive("a", fails(100, 0)), func(n *node) { n.Status.CPUs = 0 })},
+			[]string{"warning: pay fails on a. 10% of the calls there fail. Callers see 100 errors/s, 10% of all its calls."},
+		},
+		"several kinds, each with its own message": {
+			[]node{
+				withErrors(alive("a", activity{Name: "pay", Errors: 9, Rejected: 3, TimedOut: 4}),
+					failure("pay", "c", mpreg.InvalidArgument, "want 1 argument", 0),
+					failure("pay", "c", mpreg.DeadlineExceeded, "too late", time.Second),
+					failure("pay", "b", 2001, "card refused", 2*time.Second)),
+				alive("b", activity{Name: "pay", Took: took(10, us12), Failed: 2}),
+				alive("c", ran("pay", 13, us12)),
+			},
+			[]string{
+				"warning: pay fails on b. 20% of the calls there fail. Callers see 2.0 errors/s, 7% of all its calls. [card refused]",
+				"warning: pay times out. 4.0 calls/s, 13% of all its calls. [too late]",
+				"warning: pay rejects calls. 3.0 calls/s, 10% of all its calls. [want 1 argument]",
+			},
+		},
+		"timeouts, which also fail where they ran": {
+			[]node{alive("a", activity{Name: "pay", Took: took(20, ms393), Failed: 20, Errors: 20, TimedOut: 20})},
+			[]string{"critical: pay times out. 20 calls/s, 100% of all its calls."},
+		},
+		"invalid arguments, which older nodes also count as failures": {
+			[]node{alive("a", activity{Name: "pay", Took: took(20, us12), Failed: 20, Errors: 20, Rejected: 20})},
+			[]string{"critical: pay rejects calls. 20 calls/s, 100% of all its calls."},
+		},
+		"wrong locs": {
+			[]node{alive("a", ran("pay", 9, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 1, Unroutable: 1})},
+			[]string{"warning: pay is unroutable at mars. 1.0 calls/s find no provider."},
+		},
+	})
+}
+
+func TestLostProviders(t *testing.T) {
+	lost := func(loc, cause, on string, ms float64) activity {
+		return activity{Name: "search", Locs: []string{loc}, Lost: cause, LostNode: on, LostMS: ms}
+	}
+	check(t, map[string]scenario{
+		"a crashed worker, which only its node knows about": {
+			[]node{
+				alive("a", lost("s=6", "unregistered", "b", 5000)), alive("b", lost("s=6", "disconnected", "b", 6000)),
+				alive("c", lost("s=6", "unregistered", "b", 4000)),
+			},
+			[]string{"critical: search has no provider at s=6. Last provider: a worker on b disconnected 6.0 s ago."},
+		},
+		"different causes": {
+			[]node{alive("a", lost("s=3", "left", "b", 50000), lost("s=10", "left", "c", 40000), lost("s=6", "unregistered", "a", 15000))},
+			[]string{
+				"warning: search has no provider at s=3, s=10. Last providers: b left 50 s ago, c left 40 s ago.",
+				"warning: search has no provider at s=6. Last provider: unregistered on a 15 s ago, or its worker stopped.",
+			},
+		},
+		"a dead node": {
+			[]node{alive("a", lost("s=1", "died", "b", 20000), lost("s=2", "died", "b", 20000)), gone("b", mpreg.MemberDead, 20*time.Second)},
+			[]string{
+				"critical: Node b is dead. b died 20 s ago. No other node provides search at s=1, s=2.",
+				"critical: search has no provider at s=1, s=2. Last provider: b died 20 s ago.",
+			},
+		},
+	})
+}
+
+func TestUnknownFunctions(t *testing.T) {
+	junk := func(name string) activity { return activity{Name: name, Errors: 1, Unroutable: 1, Unknown: name != ""} }
+	check(t, map[string]scenario{
+		"many names share the last entry": {
+			[]node{alive("a", junk(""), junk("j1"), junk("j2"), junk("j3"), junk("j4"), junk("j5"), fails(10, 10))},
+			[]string{
+				"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls.",
+				"warning: Calls to unknown functions. 6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.",
+			},
+		},
+		"one name": {
+			[]node{withErrors(alive("a", junk("j1")), failure("j2", "a", mpreg.NotFound, "no j2", 0), failure("j1", "a", mpreg.NotFound, "no j1", time.Second))},
+			[]string{"warning: j1 is unknown. 1.0 calls/s fail. No node has registered this name. [no j1]"},
+		},
+		"earlier calls": {
+			[]node{withErrors(idle("a", junk("j1")), failure("j1", "a", mpreg.NotFound, "no j1", time.Minute))},
+			[]string{"recent: Calls to unknown functions. The latest was 1 min ago. [no j1]"},
+		},
+	})
+}
+
+func TestEarlierErrors(t *testing.T) {
+	pay := ran("pay", 10, us12)
+	check(t, map[string]scenario{
+		"a recent one": {
+			[]node{withErrors(alive("a", pay), failure("pay", "a", 2001, "card refused", diagnosis.RecentFor-time.Second))},
+			[]string{"recent: pay had errors. The latest was 4 min ago on a. [card refused]"},
+		},
+		"an old one": {[]node{withErrors(alive("a", pay), failure("pay", "a", 2001, "card refused", diagnosis.RecentFor))}, nil},
+		"no provider, which is not the fault of the node that looked for one": {
+			[]node{
+				withErrors(alive("a", ran("search", 10, us12, "s=6")), failure("search", "a", mpreg.NotFound, "no provider", 2*time.Minute, "s=5")),
+				alive("b", ran("search", 10, us12, "s=5")),
+			},
+			[]string{"recent: search had errors. The latest was 2 min ago at s=5. [no provider]"},
+		},
+	})
+}

@@ -1,0 +1,98 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// count returns a number with its noun, such as "1 call" or "2 calls".
+func count(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// number returns x with a decimal only if it is small.
+func number(x float64) string {
+	if x < 9.95 {
+		return fmt.Sprintf("%.1f", x)
+	}
+	return fmt.Sprintf("%.0f", x)
+}
+
+func rate(perSecond float64) string {
+	if perSecond < 0.1 {
+		return "< 0.1"
+	}
+	return number(perSecond)
+}
+
+func percent(fraction float64) string {
+	if fraction < 0.01 {
+		return "< 1%"
+	}
+	return fmt.Sprintf("%.0f%%", 100*fraction)
+}
+
+func duration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Millisecond:
+		return number(d.Seconds()*1e6) + " µs"
+	case d < time.Second:
+		return number(d.Seconds()*1e3) + " ms"
+	case d < time.Minute:
+		return number(d.Seconds()) + " s"
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 2*day:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/day)
+}
+
+// age words the time since an event. Problems have ages rather than times of day, so that they read the same in
+// every time zone. Clocks differ, so d may be negative.
+func age(d time.Duration) string { return duration(max(d, time.Second)) }
+
+// abbreviate joins the first few names and counts the rest.
+func abbreviate(names []string) string {
+	const shown = 3
+	names = slices.Compact(slices.SortedFunc(slices.Values(names), compareNames))
+	if len(names) <= shown+1 {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// after returns some names after a preposition, or "" if there are none.
+func after(preposition string, names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return " " + preposition + " " + abbreviate(names)
+}
+
+// compareNames orders names with shard=2 before shard=10.
+func compareNames(a, b string) int {
+	const digits = "0123456789"
+	stemA, stemB := strings.TrimRight(a, digits), strings.TrimRight(b, digits)
+	return cmp.Or(strings.Compare(stemA, stemB), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+}
+
+// sentences joins the parts that are not empty.
+func sentences(parts ...string) string {
+	return strings.Join(filter(parts, func(part string) bool { return part != "" }), " ")
+}
+
+func nodeNames(nodes []*Node) []string {
+	names := make([]string, len(nodes))
+	for i, n := range nodes {
+		names[i] = n.Member.Name
+	}
+	return names
+}
