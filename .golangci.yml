@@ -172,6 +172,9 @@ linters:
         users:
           list-mode: lax
           files: ["${config-path}/cmd/**", "${config-path}/examples/**", "${config-path}/mpreggrpc/example/**"]
+          allow: # the command line shares its rules with the web UI and the node
+            - github.com/mpreg/mpreg/internal/diagnosis
+            - github.com/mpreg/mpreg/internal/health
           deny:
             - pkg: github.com/mpreg/mpreg/internal
               desc: "other programs need the same as the command line and the examples: export it"

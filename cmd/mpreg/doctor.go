@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 type doctorCommand struct{ target }
@@ -24,7 +25,7 @@ var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that is not ready or a certificate that expires soon. Neither is a failure. --timeout applies to each check. The exit status is 3 if any check fails.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that is not ready or a certificate that expires soon. Neither is a failure. Nor are the cluster's problems, which doctor then lists as mpreg top does. --timeout applies to each check. The exit status is 3 if any check fails.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`
@@ -43,11 +44,15 @@ type finding struct {
 // inconclusive starts the finding of a check that could not be made. It is not a failure.
 const inconclusive = "unknown: "
 
-// diagnosis has the findings about a URL. The last one may be a failure, which
+// checkup has the findings about a URL. The last one may be a failure, which
 // ends the examination, and so may that of the clock.
-type diagnosis struct {
+type checkup struct {
 	URL   string    `json:"url"`
 	Steps []finding `json:"steps"`
+
+	// The first URL that passes every step has the problems of the cluster, or the reason why they are unknown.
+	Problems        []symptom `json:"problems,omitzero"`
+	ProblemsMissing string    `json:"problems_missing,omitempty"`
 }
 
 // Run examines all URLs, also after one that does not work: a client would try
@@ -60,11 +65,17 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	var all []diagnosis
+	var all []checkup
+	surveyed := false
 	for text := range strings.SplitSeq(c.URL, ",") {
 		patient := examination{target: c.target, tls: config}
 		patient.URL = strings.TrimSpace(text)
-		all = append(all, diagnosis{URL: patient.URL, Steps: patient.run(ctx)})
+		d := checkup{URL: patient.URL, Steps: patient.run(ctx)}
+		if !surveyed && !d.failed() {
+			d.addProblems(ctx, &patient.target)
+			surveyed = true
+		}
+		all = append(all, d)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -72,15 +83,17 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 	if err := c.show(std, all); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(all, func(d diagnosis) bool {
-		return slices.ContainsFunc(d.Steps, func(f finding) bool { return !f.OK })
-	}) {
+	if slices.ContainsFunc(all, func(d checkup) bool { return d.failed() }) {
 		return errUnwell
 	}
 	return nil
 }
 
-func (c *doctorCommand) show(std stdio, all []diagnosis) error {
+func (d *checkup) failed() bool {
+	return slices.ContainsFunc(d.Steps, func(f finding) bool { return !f.OK })
+}
+
+func (c *doctorCommand) show(std stdio, all []checkup) error {
 	if c.Output == "json" {
 		data, err := json.Marshal(all)
 		if err != nil {
@@ -96,7 +109,7 @@ func (c *doctorCommand) show(std stdio, all []diagnosis) error {
 	return nil
 }
 
-func (d *diagnosis) text() []byte {
+func (d *checkup) text() []byte {
 	lines := [][]string{{printable(maskURLs(d.URL))}}
 	for _, f := range d.Steps {
 		mark := "ok"
@@ -113,7 +126,7 @@ func (d *diagnosis) text() []byte {
 			lines = append(lines, []string{"", "", "-> " + printable(f.Do)})
 		}
 	}
-	return aligned(lines)
+	return aligned(append(lines, d.problemLines()...))
 }
 
 // examination is that of one URL, the URL of its target.
@@ -197,9 +210,6 @@ func (x *examination) address() string {
 	return net.JoinHostPort(x.url.Hostname(), port)
 }
 
-// soon is how long before its expiry a certificate gets a warning.
-const soon = 14 * 24 * time.Hour
-
 func (x *examination) secure(ctx context.Context) (found, do string, err error) {
 	conn, err := (&tls.Dialer{Config: x.tls}).DialContext(ctx, "tcp", x.address())
 	if err != nil {
@@ -227,19 +237,21 @@ func expiryAdvice(chains [][]*x509.Certificate, own *x509.Certificate) string {
 		return byExpiry(slices.MinFunc(a, byExpiry), slices.MinFunc(b, byExpiry))
 	})
 	var advice []string
-	if time.Until(longest[0].NotAfter) < soon {
+	if isDue(longest[0]) {
 		advice = append(advice, "the node's certificate expires soon; renew it")
 	}
 	for _, ca := range longest[1:] {
-		if time.Until(ca.NotAfter) < soon {
+		if isDue(ca) {
 			advice = append(advice, fmt.Sprintf("the CA %q expires %s; replace it", ca.Subject.CommonName, utc(ca.NotAfter)))
 		}
 	}
-	if own != nil && time.Until(own.NotAfter) < soon {
+	if own != nil && isDue(own) {
 		advice = append(advice, "this client's certificate expires "+utc(own.NotAfter)+"; renew it")
 	}
 	return strings.Join(advice, "; ")
 }
+
+func isDue(c *x509.Certificate) bool { return !time.Now().Before(health.CertificateDue(c)) }
 
 func utc(t time.Time) string { return t.UTC().Format(time.DateTime) + " UTC" }
 

@@ -20,10 +20,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
-func examine(t *testing.T, status int, args ...string) (steps []string, all []diagnosis) {
+func examine(t *testing.T, status int, args ...string) (steps []string, all []checkup) {
 	t.Helper()
 	got := execute(t.Context(), "", append([]string{"doctor", "-o", "json"}, args...)...)
 	if err := json.Unmarshal([]byte(got.out), &all); err != nil || got.status != status || got.err != "" {
@@ -95,7 +96,7 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 	defer stop()
 	for token := range rules {
 		_, all := examine(t, exitOK, "--url", url, "--token", token)
-		for _, want := range []string{"may not call mpreg.status", "may not read /metrics", "in sync", "ready for calls"} {
+		for _, want := range []string{"may not call mpreg.status", "may not read /metrics", "in sync", "ready for calls", "may not call mpreg.peers"} {
 			if got := string(all[0].text()); !strings.Contains(got, want) {
 				t.Errorf("%s: %q is missing in\n%s", token, want, got)
 			}
@@ -117,8 +118,8 @@ func TestDoctorNotReady(t *testing.T) {
 
 func TestExpiryAdvice(t *testing.T) {
 	type chain = []*x509.Certificate
-	old := &x509.Certificate{Subject: pkix.Name{CommonName: "old"}, NotAfter: time.Now().Add(soon - time.Hour)}
-	fresh := &x509.Certificate{NotAfter: time.Now().Add(soon + time.Hour)}
+	old := &x509.Certificate{Subject: pkix.Name{CommonName: "old"}, NotAfter: time.Now().Add(health.CertificateWarning - time.Hour)}
+	fresh := &x509.Certificate{NotAfter: time.Now().Add(health.CertificateWarning + time.Hour)}
 	date := old.NotAfter.UTC().Format("2006-01-02 15:04:05 UTC")
 	for _, test := range []struct {
 		chains []chain
@@ -173,8 +174,8 @@ func TestSkew(t *testing.T) {
 	}
 }
 
-func TestDiagnosisText(t *testing.T) {
-	d := diagnosis{URL: "ws://a", Steps: []finding{{Step: "resolve", OK: true, Found: "10.0.0.1", Do: ""}, {Step: "reach", OK: false, Found: "re\x1bfused", Do: "start it"}}}
+func TestCheckupText(t *testing.T) {
+	d := checkup{URL: "ws://a", Steps: []finding{{Step: "resolve", OK: true, Found: "10.0.0.1", Do: ""}, {Step: "reach", OK: false, Found: "re\x1bfused", Do: "start it"}}}
 	want := "ws://a\n  ok      resolve  10.0.0.1\n  FAILED  reach    re\\x1bfused\n                   -> start it\n"
 	if diff := cmp.Diff(want, string(d.text())); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -6,7 +6,7 @@ import (
 )
 
 // histogram counts calls by the time that they took. The first count is for less than 1 µs, and the bound of the
-// further ones doubles every so many steps. With one step this is what mpreg.activity returns.
+// further ones doubles every so many steps.
 type histogram struct {
 	steps  int
 	counts []int64

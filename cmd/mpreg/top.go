@@ -5,12 +5,14 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/term"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
 
 type topCommand struct {
@@ -23,7 +25,7 @@ type topCommand struct {
 
 // Help shows what the flags don't.
 func (*topCommand) Help() string {
-	return `Problems come first: functions and shards without a provider, errors with their latest message, calls that may be hung, and slow shards or nodes. With a function's name, top shows that function's recent errors, nodes and shards. Use --node to show a single node.
+	return `Problems come first, as in the web UI: dead nodes, crash loops, expiring certificates, functions and shards without a provider, errors with their latest message, mismatched signatures, calls that may be hung, and slow shards or nodes. With a function's name, top shows that function's recent errors, nodes and shards. Use --node to show a single node.
 
 Figures cover the time since the previous sample. A function's errors are those that callers got, after retries; a node's are those of the calls that it ran. Calls to built-in functions such as echo are not counted. Latencies are accurate to within a factor of two. Error messages need permission to call mpreg.requests.
 
@@ -41,16 +43,16 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	defer client.Close()
-	s := &survey{client: client, limit: c.limit(), only: c.Node, function: c.Fun}
+	s := &survey.Survey{Client: client, Timeout: c.limit(), Node: c.Node, Function: c.Fun}
 	var first *overview
 	err = c.patiently(ctx, client, func(context.Context) (err error) {
-		first, err = s.look(ctx) // --timeout is for each node: one that hangs must not end the command
+		first, err = look(ctx, s) // --timeout is for each node: one that hangs must not end the command
 		return err
 	})
 	if err != nil {
 		return c.failed(err, false)
 	}
-	if c.Fun != "" && len(first.Functions)+len(first.Recent)+len(first.Problems) == 0 {
+	if c.Fun != "" && len(first.Functions)+len(first.Recent) == 0 && !slices.ContainsFunc(first.Nodes, func(n nodeLoad) bool { return n.urgency() > alive }) {
 		e := mpreg.Errorf(mpreg.NotFound, "no node provides function %q or has counted a call of it", c.Fun)
 		e.Function, e.Executed = c.Fun, mpreg.ExecutedNo
 		return c.failed(e, false)
@@ -61,7 +63,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 	}
 	ticks := time.Tick(max(1, time.Duration(c.Interval)))
 	for n := uint(0); (c.Count == 0 || n < c.Count) && tick(ctx, ticks); n++ {
-		o, err := s.look(ctx)
+		o, err := look(ctx, s)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil && c.Count > 0:
@@ -82,12 +84,12 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 var sortKeys = map[byte]string{'c': "calls", 'e': "errors", 't': "time", 'n': "name"}
 
 // live fills the terminal. Another goroutine asks the cluster, so that keys work while a node hangs.
-func (c *topCommand) live(ctx context.Context, std stdio, s *survey, shown *overview) {
-	type look struct {
+func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, shown *overview) {
+	type result struct {
 		*overview
 		err error
 	}
-	looks := make(chan look)
+	looks := make(chan result)
 	var looking sync.WaitGroup
 	defer looking.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -95,9 +97,9 @@ func (c *topCommand) live(ctx context.Context, std stdio, s *survey, shown *over
 	looking.Go(func() {
 		// The first picture has no rates, so the second one comes soon.
 		for pause := time.Duration(c.Interval) / 8; tick(ctx, time.After(pause)); pause = time.Duration(c.Interval) {
-			o, err := s.look(ctx)
+			o, err := look(ctx, s)
 			select {
-			case looks <- look{o, err}:
+			case looks <- result{o, err}:
 			case <-ctx.Done():
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -79,11 +80,11 @@ func runIncident(t *testing.T, fault func(ctx context.Context, node int, shard s
 // top returns one sample of mpreg top for a caller.
 func (in incident) top(token, function string) *overview {
 	in.t.Helper()
-	s := survey{client: in.Node(0).Client(mpreg.WithToken(token)), function: function, limit: time.Second}
-	_, err := s.look(in.t.Context())
+	s := &survey.Survey{Client: in.Node(0).Client(mpreg.WithToken(token)), Function: function, Timeout: time.Second}
+	_, err := look(in.t.Context(), s)
 	must(in.t, err)
 	<-time.After(2 * time.Second)
-	o, err := s.look(in.t.Context())
+	o, err := look(in.t.Context(), s)
 	must(in.t, err)
 	o.sort("calls")
 	return o
@@ -110,8 +111,8 @@ func TestTopShowsDeadShards(t *testing.T) {
 		in.wantScreen(in.top("ops", ""), `5 alive · 64 calls/s, 0 errors/s .*\n\nNODE `)
 		in.Node(1).Kill()
 		<-time.After(20 * time.Second)
-		const cause = `^search at shard=0, shard=1, shard=10 and 13 more:\n  no provider for \S+: node node-1 died; 16 errors/s \(16 unroutable`
-		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause, `^node node-1: dead`)
+		const cause = `^critical: search has no provider at shard=0, shard=1, shard=2 and 13 more\n  Last provider: node-1 died \d+ s ago. 16 calls/s fail.`
+		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause, `^critical: Node node-1 is dead`)
 		in.wantScreen(in.top("monitor", "search"), cause, `^shard=0 +no provider +1.0 +1.0 `)
 	})
 }
@@ -124,7 +125,7 @@ func TestTopShowsSlowShard(t *testing.T) {
 			}
 			return nil
 		}, func(in incident) {
-			cause := `^search at ` + slow + ` on ` + node + `: slow: p50 is 197ms, elsewhere 3.1ms$`
+			cause := `^warning: search is slow at ` + slow + ` on ` + node + `\n  Median 197 ms, against 3.1 ms at its other locs.$`
 			in.wantScreen(in.top("monitor", ""), cause)
 			in.wantScreen(in.top("monitor", "search"), cause, `OLDEST\n`+slow+` +`+node+` +1.0 +0 +197ms `)
 		})
@@ -138,7 +139,8 @@ func TestTopShowsFunctionThatFailsOnOneNode(t *testing.T) {
 		}
 		return nil
 	}, func(in incident) {
-		const cause = `^search at shard=16, shard=17, shard=18 and 13 more on node-2:\n  16 errors/s \(16 in partial answers\)\n`
+		const cause = `^critical: search fails at shard=16, shard=17, shard=18 and 13 more on node-2\n` +
+			`  Up to 100% of the calls there fail. Callers see 16 errors/s, 25% of all its\n  calls. 16 calls/s are missing from partial answers.\n`
 		message := regexp.QuoteMeta(`  disk <b>full</b>\x1b[2J\u009b1m\n\u202egnp`)
 		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause+message)
 		o := in.top("ops", "search")
@@ -164,7 +166,7 @@ func TestTopShowsHungFunction(t *testing.T) {
 		}
 		return nil
 	}, func(in incident) {
-		in.wantScreen(in.top("monitor", ""), `^search at shard=5 on node-1: 10 calls running, the oldest for 9.5s$`)
+		in.wantScreen(in.top("monitor", ""), `^warning: search may be hung at shard=5 on node-1\n  10 calls running there, the oldest for 9.5 s.`)
 		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +12 +1\ds$`)
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
 // sort sorts nodes, functions and shards as --sort says. Nodes that need a look stay first.
@@ -51,7 +53,7 @@ var (
 )
 
 // picture returns a summary, the problems, the nodes, and the functions or else the errors and shards of one.
-// Sections that do not all fit share the rows equally.
+// If they do not all fit, the problems take what they need, and the other sections share the rest equally.
 func (o *overview) picture(columns, rows int) []row {
 	states := make(map[string]int)
 	for i := range o.Nodes {
@@ -66,7 +68,13 @@ func (o *overview) picture(columns, rows int) []row {
 	}
 	sections = slices.DeleteFunc(sections, func(s []row) bool { return len(s) == 0 })
 	heights := make([]int, len(sections))
-	for left, grown := rows-1-len(sections), true; grown; {
+	left := rows - 1 - len(sections)
+	if len(o.Problems) > 0 {
+		const reserved = 3 // for each other section: its heading, its first row and the number of the rest
+		heights[0] = min(len(sections[0]), max(left-reserved*(len(sections)-1), 0))
+		left -= heights[0]
+	}
+	for grown := true; grown; {
 		grown = false
 		for i := range heights {
 			if left > 0 && heights[i] < len(sections[i]) {
@@ -80,27 +88,10 @@ func (o *overview) picture(columns, rows int) []row {
 	return picture
 }
 
-// problemRows returns the symptoms. One that does not fit on a line takes two.
 func (o *overview) problemRows(columns int) []row {
 	var rows []row
 	for i := range o.Problems {
-		p := &o.Problems[i]
-		subject := "node" + where("", p.Nodes)
-		if p.Kind != "node" {
-			subject = p.Function + where(" at", p.Locs) + where(" on", p.Nodes)
-		}
-		colour := red
-		if p.rank >= rankHung {
-			colour = yellow
-		}
-		if head, text := bold.of(subject+": "), colour.of(p.Text); cells(head.text+text.text) <= columns {
-			rows = append(rows, row{head, text})
-		} else {
-			rows = append(rows, row{head}, row{plain.of("  "), text})
-		}
-		if p.Message != "" {
-			rows = append(rows, row{plain.of("  " + p.Message)})
-		}
+		rows = append(rows, o.Problems[i].rows(columns)...)
 	}
 	if len(rows) > 0 && o.Withheld != "" && o.Function == "" {
 		rows = append(rows, o.withheldRow())
@@ -124,7 +115,7 @@ func where(preposition string, names []string) string {
 	return preposition + " " + strings.Join(names, ", ")
 }
 
-// nodeRows returns the nodes. For one function, those that a symptom names come first.
+// nodeRows returns the nodes. For one function, those that a problem names come first.
 func (o *overview) nodeRows(columns int) []row {
 	rows := []row{titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "CPU", "MEMORY")}
 	if o.Function != "" {
@@ -133,7 +124,7 @@ func (o *overview) nodeRows(columns int) []row {
 	var rest []row
 	for i := range o.Nodes {
 		n := &o.Nodes[i]
-		load, process := row{plain.of(strconv.Itoa(n.InFlight)), plain.of(strconv.Itoa(n.Links))}, titles("-", "-")
+		load, process := row{plain.of(strconv.FormatInt(n.InFlight, 10)), plain.of(strconv.Itoa(n.Links))}, titles("-", "-")
 		if o.Function != "" {
 			load = n.backlog()
 		}
@@ -161,7 +152,7 @@ func (o *overview) functionRows(columns int) []row {
 		if f.Nodes == 0 {
 			nodes.style = red
 		}
-		rows = append(rows, slices.Concat(row{bold.of(functionName(f.Name)), plain.of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog()))
+		rows = append(rows, slices.Concat(row{bold.of(diagnosis.FunctionLabel(f.Name)), plain.of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog()))
 	}
 	return grid("llrrrrrrr", rows, columns)
 }
@@ -176,7 +167,7 @@ func listed(names []string, columns int) string {
 	return cell(names).text(min(columns/6, maxWidth))
 }
 
-// shardRows returns the shards of one function. Those that a symptom names come first.
+// shardRows returns the shards of one function. Those that a problem names come first.
 func (o *overview) shardRows(columns int) []row {
 	named := make(map[string]bool)
 	for i := range o.Problems {
@@ -187,7 +178,11 @@ func (o *overview) shardRows(columns int) []row {
 	first := []row{titles("LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
 	var rest []row
 	for _, f := range o.parts {
-		nodes := plain.of(listed(f.providers, columns))
+		var names []string
+		for _, m := range f.providers {
+			names = append(names, m.Name)
+		}
+		nodes := plain.of(listed(names, columns))
 		if f.Lost != "" {
 			nodes = red.of("no provider")
 		}
@@ -206,8 +201,7 @@ func (o *overview) errorRows() (rows []row) {
 	if o.Withheld != "" {
 		rows = append(rows, o.withheldRow())
 	}
-	for i := range o.Recent {
-		e := &o.Recent[i]
+	for _, e := range o.Recent {
 		layout := time.TimeOnly
 		if o.Time.Sub(e.Time) > 12*time.Hour {
 			layout = time.DateTime

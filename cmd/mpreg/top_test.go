@@ -10,38 +10,37 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
 
 // TestOverview has released nodes, which report only the calls that they ran.
 func TestOverview(t *testing.T) {
 	gpu := []string{"gpu"}
-	offers := []offer{{Name: "train", Locs: gpu}, {Name: "idle\x1b"}}
-	members := []member{
-		{ID: "1", Name: "anna", State: "alive", Functions: offers}, {ID: "2", Name: "bert", State: "alive", Functions: offers[:1]},
-		{ID: "3", Name: "carla", State: "dead", Functions: offers}, {ID: "4", Name: "dora", State: "alive"},
-	}
-	start := time.Date(2026, 1, 1, 3, 0, 0, 0, time.UTC)
+	offers := []mpreg.FunctionInfo{{Name: "train", Locs: gpu}, {Name: "idle\x1b"}}
+	now := time.Date(2026, 1, 1, 3, 0, 0, 0, time.UTC)
 	// The calls took from 512 to 1,024 µs.
-	counted := func(after time.Duration, calls, failed int64) reading {
-		return reading{at: start.Add(after), status: status{Cluster: "shop", InFlight: 3, Links: 5},
-			activity: []mpreg.Activity{{Name: "train", Locs: gpu, Failed: failed, Took: []int64{10: calls}}}}
+	counted := func(name string, functions []mpreg.FunctionInfo, calls, failed int64) diagnosis.Node {
+		activity := []mpreg.Activity{{Name: "train", Locs: gpu, Failed: failed, Took: []int64{10: calls}}}
+		return diagnosis.Node{
+			Member: mpreg.Member{Name: name, State: "alive", Functions: functions},
+			Status: mpreg.Status{Cluster: "shop", InFlight: 3, Links: 5}, Activity: activity, Increase: activity, Seconds: 2,
+		}
 	}
-	var s survey
-	if o := s.compare(members, []reading{counted(0, 1000, 7), counted(0, 500, 0), {}, {}}); o.Calls != 0 {
-		t.Errorf("%v calls a second at the first look", o.Calls)
-	}
-	s.compare(members, make([]reading, len(members))) // no node answers
-	o := s.compare(members, []reading{
-		counted(2*time.Second, 1040, 10), counted(2*time.Second, 100, 0), // bert has offered the function anew
-		{}, {err: mpreg.Errorf(mpreg.Unavailable, "no link")},
-	})
-	o.Time = start
+	o := overviewOf(&diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
+		counted("anna", offers, 40, 3), counted("bert", offers[:1], 100, 0),
+		{Member: mpreg.Member{Name: "carla", State: "dead", Functions: offers, Since: now.Add(-time.Minute)}},
+		{Member: mpreg.Member{Name: "dora", State: "alive"}, Failure: "no link", Failures: 2},
+	}}, "")
 	o.sort("calls")
 	want := `shop · 3 alive, 1 dead · 70 calls/s, 1.5 errors/s · 03:00:00
 
-train at gpu on anna: 1.5 errors/s
-node carla: dead
-node dora: no link
+critical: Node carla is dead
+  carla died 1 min ago.
+warning: Node dora is not responding
+  Figures are incomplete: no link
+warning: train fails at gpu on anna
+  8% of the calls there fail. Callers see 1.5 errors/s, 2% of all its calls.
 
 NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99  CPU  MEMORY
 carla  dead          -      -        -         -      -      -    -       -
@@ -67,14 +66,14 @@ func TestTop(t *testing.T) {
 	url := startNode(t, func(register func(string, any, ...string)) { register("work", func() {}, "gpu") })
 	client := mpreg.NewClient(url, mpreg.WithLogger(slog.New(slog.DiscardHandler)))
 	defer client.Close()
-	s := survey{client: client}
+	s := &survey.Survey{Client: client}
 	for calls := range int64(4) {
 		for range calls {
 			_, err := client.Call(t.Context(), "work")
 			must(t, err)
 		}
-		o, err := s.look(t.Context())
-		if err != nil || len(o.Functions) != 1 || sum(o.Functions[0].took.counts) != calls {
+		o, err := look(t.Context(), s)
+		if err != nil || len(o.Functions) != 1 || o.Functions[0].sum.Took.Count() != calls {
 			t.Fatalf("after %d more calls: %+v, %v", calls, o, err)
 		}
 	}

@@ -2,12 +2,11 @@ package main
 
 import (
 	"strconv"
-	"time"
 
-	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
-// traffic sums up the calls of a node, a function or a shard. Rates are per second.
+// traffic is the figures of a node, a function or a shard, as mpreg top prints them. Rates are per second.
 type traffic struct {
 	Calls  float64 `json:"calls_per_second"`
 	Failed float64 `json:"failed_per_second"`
@@ -22,61 +21,22 @@ type traffic struct {
 
 	Running int     `json:"running"`
 	Oldest  float64 `json:"oldest_ms"`
-
-	ran, failedRuns, late float64 // where the calls ran; cancellations are not failures
-	errors                float64 // as callers got them
-	took, tookEver        histogram
 }
 
-// add adds one node's figures: what has changed since before, which was span ago. If span is 0, there are no rates.
-func (t *traffic) add(before, now mpreg.Activity, span time.Duration) {
-	t.Running, t.Oldest = t.Running+now.Running, max(t.Oldest, now.OldestMS)
-	t.took.steps, t.tookEver.steps = 1, 1
-	for i, n := range now.Took {
-		t.tookEver.add(i, n)
+// runsOf returns the traffic of the calls that ran.
+func runsOf(f *diagnosis.Figures) traffic {
+	return traffic{
+		Calls: f.Runs, Failed: f.Failures, P50: milliseconds(f.Took.Quantile(0.5)), P99: milliseconds(f.Took.Quantile(0.99)),
+		Running: f.Running, Oldest: milliseconds(f.Oldest),
 	}
-	if span <= 0 {
-		return
-	}
-	rate := func(now, before int64) float64 { return float64(max(now-before, 0)) / span.Seconds() }
-	if now.Errors >= before.Errors {
-		t.errors += rate(now.Errors, before.Errors)
-		t.Unroutable += rate(now.Unroutable, before.Unroutable)
-		t.Rejected += rate(now.Rejected, before.Rejected)
-		t.TimedOut += rate(now.TimedOut, before.TimedOut)
-		t.Partial += rate(now.Partial, before.Partial)
-	}
-	for i, n := range before.Took {
-		if i >= len(now.Took) || now.Took[i] < n || now.Failed < before.Failed { // it was registered again, and counts from 0
-			before = mpreg.Activity{}
-			break
-		}
-	}
-	for i, n := range now.Took {
-		t.took.add(i, n)
-	}
-	for i, n := range before.Took {
-		t.took.add(i, -n)
-	}
-	t.ran += rate(sum(now.Took), sum(before.Took))
-	t.failedRuns += rate(now.Failed-now.Canceled, before.Failed-before.Canceled)
-	t.late += rate(now.Late, before.Late)
-	t.P50, t.P99 = milliseconds(t.took.quantile(0.5)), milliseconds(t.took.quantile(0.99))
 }
 
-// countRuns sets the rates to those of the calls that ran.
-func (t *traffic) countRuns() {
-	t.Calls, t.Failed = t.ran, t.failedRuns
-	t.Unroutable, t.Rejected, t.TimedOut, t.Partial = 0, 0, 0, 0
-}
-
-// countCalls sets the rates to what callers saw. Unless every node has reported the errors of its callers, the
-// failed runs are a lower bound.
-func (t *traffic) countCalls(complete bool) {
-	if t.Failed = t.errors; !complete {
-		t.Failed = max(t.errors, t.failedRuns)
-	}
-	t.Calls = max(t.ran-t.failedRuns-t.late, 0) + t.Failed
+// callsOf returns the traffic that callers saw.
+func callsOf(f *diagnosis.Figures) traffic {
+	t := runsOf(f)
+	t.Calls, t.Failed = f.Calls(), f.Errors
+	t.Unroutable, t.Rejected, t.TimedOut, t.Partial = f.Unroutable, f.Rejected, f.TimedOut, f.Partial
+	return t
 }
 
 // figures returns calls, errors and two times.
@@ -88,7 +48,7 @@ func (t *traffic) figures() row {
 	if t.Failed > 0 {
 		figures[1] = red.of(amount(t.Failed))
 	}
-	if t.ran > 0 {
+	if t.P99 > 0 {
 		figures[2], figures[3] = plain.of(briefMS(t.P50)), plain.of(briefMS(t.P99))
 	}
 	return figures

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/diagnosis"
+)
+
+// A symptom is a [diagnosis.Problem] as mpreg top and mpreg doctor print it.
+type symptom struct {
+	Kind     string   `json:"kind"`
+	Severity string   `json:"severity"`
+	Function string   `json:"function,omitempty"`
+	Locs     []string `json:"locs,omitempty"` // one for each shard
+	Nodes    []string `json:"nodes,omitempty"`
+	Title    string   `json:"title"`
+	Text     string   `json:"text"`              // the title and the details
+	Message  string   `json:"message,omitempty"` // of the latest error
+
+	detail string
+}
+
+// kindNames has the kinds in JSON. Scripts rely on the released ones, which are coarser than those of the rules.
+var kindNames = map[diagnosis.Kind]string{
+	diagnosis.Dead: "node", diagnosis.Suspect: "node", diagnosis.NotResponding: "node",
+	diagnosis.Failing: "errors", diagnosis.Unroutable: "errors", diagnosis.TimedOut: "errors",
+	diagnosis.Rejected: "errors", diagnosis.Unknown: "errors", diagnosis.Recent: "errors",
+	diagnosis.NoProvider: "no_provider", diagnosis.LongRunning: "hung", diagnosis.Slow: "slow",
+	diagnosis.Signature: "signature", diagnosis.Certificate: "certificate",
+	diagnosis.NodeCrashLoop: "node_crash_loop", diagnosis.WorkerCrashLoop: "worker_crash_loop",
+}
+
+var severityStyles = map[string]style{"critical": red, "warning": yellow, "recent": faint}
+
+func symptomsOf(sample *diagnosis.Sample) []symptom {
+	list := []symptom{}
+	for _, found := range diagnosis.Diagnose(sample) {
+		p := symptom{
+			Kind: kindNames[found.Kind], Severity: found.Severity(), Function: found.Function, Nodes: found.Nodes,
+			Title: found.Title, Text: found.Title + ". " + found.Detail, Message: found.Message, detail: found.Detail,
+		}
+		if p.Kind == "errors" {
+			p.Function = cmp.Or(p.Function, "(unknown)")
+		}
+		for _, locs := range found.Shards {
+			if len(locs) > 0 {
+				p.Locs = append(p.Locs, strings.Join(locs, "+"))
+			}
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// rows returns the title, and the details and the message below it.
+func (p *symptom) rows(columns int) []row {
+	const indent = "  "
+	rows := []row{{severityStyles[p.Severity].of(p.Severity + ": "), bold.of(p.Title)}}
+	for _, line := range wrapWords(p.detail, columns-len(indent)) {
+		rows = append(rows, row{plain.of(indent + line)})
+	}
+	if p.Message != "" {
+		rows = append(rows, row{plain.of(indent + p.Message)})
+	}
+	return rows
+}
+
+// wrapWords breaks a text at spaces into lines of at most the given width. A longer word has a line of its own.
+func wrapWords(text string, width int) (lines []string) {
+	for word := range strings.SplitSeq(text, " ") {
+		if last := len(lines) - 1; last >= 0 && cells(lines[last]+" "+word) <= width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
+}

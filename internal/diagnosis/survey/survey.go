@@ -1,0 +1,146 @@
+// Package survey samples the nodes of a cluster through a client, for package diagnosis.
+package survey
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+)
+
+// askedAtOnce bounds the nodes that are asked at a time.
+const askedAtOnce = 16
+
+// A Survey takes samples, and derives their rates from the previous one. It is not safe for concurrent use.
+type Survey struct {
+	Client   *mpreg.Client
+	Timeout  time.Duration // for each call
+	Node     string        // the name or ID of the one node to ask; empty for all
+	Function string        // the one function to include; empty for all
+
+	previous map[string]reading // by node ID
+	denials  denials
+}
+
+// A reading is what a survey keeps of a node for the next sample.
+type reading struct {
+	at         time.Time // of the last response; zero if there was none
+	activity   []mpreg.Activity
+	cpuSeconds float64
+	failures   int // since then
+}
+
+// Sample asks the cluster. It fails only if it cannot list the members; see [diagnosis.Node.Failure].
+func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
+	members, err := mpreg.Call[[]mpreg.Member](ctx, s.Client.With(mpreg.Timeout(s.Timeout)), "mpreg.peers")
+	if err != nil {
+		return nil, err
+	}
+	sample := &diagnosis.Sample{Nodes: s.selected(members), Partial: s.Node != ""}
+	readings := make([]reading, len(sample.Nodes))
+	var asking sync.WaitGroup
+	slots := make(chan struct{}, askedAtOnce)
+	for i := range sample.Nodes {
+		n := &sample.Nodes[i]
+		readings[i] = s.previous[n.Member.ID]
+		if n.Member.State != mpreg.MemberAlive { // a suspect node would delay the sample
+			continue
+		}
+		slots <- struct{}{}
+		asking.Go(func() {
+			readings[i].update(n, s.ask(ctx, n, members[0].Name))
+			<-slots
+		})
+		if i == 0 {
+			asking.Wait() // the calls to the others pass this node, and would count as its requests
+		}
+	}
+	asking.Wait()
+	s.previous = make(map[string]reading, len(readings))
+	for i := range readings {
+		s.previous[sample.Nodes[i].Member.ID] = readings[i]
+	}
+	sample.Time = time.Now()
+	return sample, ctx.Err()
+}
+
+// selected returns the members and functions that the survey is about.
+func (s *Survey) selected(members []mpreg.Member) []diagnosis.Node {
+	var nodes []diagnosis.Node
+	for i := range members {
+		if m := members[i]; s.Node == "" || m.ID == s.Node || m.Name == s.Node {
+			m.Functions = slices.DeleteFunc(m.Functions, func(f mpreg.FunctionInfo) bool { return s.omits(f.Name) })
+			nodes = append(nodes, diagnosis.Node{Member: m})
+		}
+	}
+	return nodes
+}
+
+func (s *Survey) omits(function string) bool { return s.Function != "" && function != s.Function }
+
+// An outcome says when a node reported its activity, or why it did not.
+type outcome struct {
+	at  time.Time
+	err error
+}
+
+// ask fills in the responses of a node, which it reaches through the node named entry.
+func (s *Survey) ask(ctx context.Context, n *diagnosis.Node, entry string) outcome {
+	client := s.Client.With(mpreg.OnNode(n.Member.ID), mpreg.Timeout(s.Timeout))
+	node := route{client: client, nodes: []string{entry, n.Member.Name}, denials: &s.denials}
+	var err error
+	if n.Status, err = call[mpreg.Status](ctx, node, "mpreg.status"); err != nil {
+		return outcome{err: err}
+	}
+	var options []any
+	if n.Detailed() {
+		options = append(options, mpreg.Kwargs{"detail": true})
+	}
+	if n.Activity, err = call[[]mpreg.Activity](ctx, node, "mpreg.activity", options...); err != nil {
+		return outcome{err: err}
+	}
+	at := time.Now()
+	n.Activity = slices.DeleteFunc(n.Activity, func(a mpreg.Activity) bool { return s.omits(a.Name) })
+	hasErrors := s.Function != "" || slices.ContainsFunc(n.Activity, func(a mpreg.Activity) bool { return a.Errors+a.Failed > 0 })
+	if n.Detailed() && hasErrors {
+		n.Errors, err = call[[]mpreg.RequestRecord](ctx, node, "mpreg.requests", mpreg.Kwargs{"errors": true, "function": s.Function})
+		if n.ErrorsMissing = message(err); isDenial(err) {
+			n.ErrorsMissing = "they need permission to call mpreg.requests"
+		}
+	}
+	return outcome{at: at}
+}
+
+// update compares a node's responses with the reading, and keeps them. After a failure the counters stay, so that
+// the next response has rates.
+func (r *reading) update(n *diagnosis.Node, o outcome) {
+	if o.err != nil {
+		n.Failure = message(o.err)
+		if !isDenial(o.err) && !errors.Is(o.err, mpreg.NotFound) { // the oldest nodes lack mpreg.activity
+			r.failures++
+			n.Failures = r.failures
+		}
+		return
+	}
+	if !r.at.IsZero() && o.at.After(r.at) {
+		n.Seconds = o.at.Sub(r.at).Seconds()
+		n.Increase = diagnosis.Increase(r.activity, n.Activity)
+		n.CPU = max(n.Status.CPUSeconds-r.cpuSeconds, 0) / n.Seconds
+	}
+	*r = reading{at: o.at, activity: n.Activity, cpuSeconds: n.Status.CPUSeconds}
+}
+
+// message returns the text of an error without its code, or "" for nil.
+func message(err error) string {
+	if e, ok := errors.AsType[*mpreg.Error](err); ok {
+		return e.Message
+	}
+	if err != nil {
+		return err.Error()
+	}
+	return ""
+}
