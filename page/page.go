@@ -37,7 +37,8 @@ var types = map[string]string{
 // at most once per server.
 //
 // The assets are public and contain no cluster data. The UI fetches its data with ordinary
-// calls, and prompts for a token if the node requires one.
+// calls, and prompts for a token if the node requires one. It sends that data to POST /page/problems,
+// which finds the problems in it for any authenticated caller.
 func Add(s *mpreg.Server) {
 	entries, err := fs.ReadDir(embedded, "files")
 	if err != nil {
@@ -55,6 +56,7 @@ func Add(s *mpreg.Server) {
 		s.HandlePublic(pattern, file(entry.Name(), content))
 	}
 	s.HandlePublic("GET /page/mpreg.mjs", file("mpreg.mjs", js.Module))
+	s.HandlePublic("POST /page/problems", newDiagnoser(s))
 }
 
 // file returns a handler that serves one asset. Browsers revalidate it on every use, so the UI

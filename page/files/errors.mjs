@@ -32,7 +32,7 @@ const maxRows = 100;
 const ongoingMS = 30_000;
 
 /** @type {Set<number>} the codes with which calls are rejected */
-export const rejections = new Set([codes.resourceExhausted, codes.permissionDenied, codes.invalidArgument, codes.invalidRequest]);
+const rejections = new Set([codes.resourceExhausted, codes.permissionDenied, codes.invalidArgument, codes.invalidRequest]);
 
 /**
  * Returns the recent errors of all nodes, newest first, except that those of unknown functions come last.

@@ -56,6 +56,8 @@ export class Monitor {
   cpu;
   /** @type {CallError | undefined} why the last poll failed */
   failure;
+  /** How many polls in a row have failed. */
+  failures = 0;
   /** @type {CallError | undefined} why there is no activity */
   activityFailure;
   /** @type {CallError | undefined} why the errors are not current */
@@ -76,6 +78,9 @@ export class Monitor {
   /** Whether there are two samples to compute rates from. */
   get measured() { return this.#intervals.length > 0; }
 
+  /** The length of the current window. */
+  get seconds() { return ((this.#previous?.time ?? 0) - (this.#intervals[0]?.start ?? 0)) / 1000; }
+
   /** Whether the node has responded, and rates need only another poll. */
   get warmingUp() { return this.#previous !== undefined && !this.measured; }
 
@@ -88,8 +93,10 @@ export class Monitor {
       await this.#pollActivity(client);
       if (this.detailed) await this.#pollErrors(client);
       this.failure = undefined;
+      this.failures = 0;
     } catch (e) {
       this.failure = /** @type {CallError} */ (e);
+      this.failures++;
       this.status = this.cpu = undefined;
       this.#forgetActivity();
     } finally {
@@ -104,8 +111,7 @@ export class Monitor {
    */
   increases(entry, shard) {
     const key = keyOf(entry, shard);
-    const seconds = ((this.#previous?.time ?? 0) - (this.#intervals[0]?.start ?? 0)) / 1000;
-    return { seconds, list: this.#intervals.flatMap(({ increases }) => increases.get(key) ?? []) };
+    return { seconds: this.seconds, list: this.#intervals.flatMap(({ increases }) => increases.get(key) ?? []) };
   }
 
   /** @param {Status} status */

@@ -1,27 +1,35 @@
 // @ts-check
 // The list of problems. An entry keeps its place while it is being read, and remains for a while after it has ended.
 
-import { diagnose } from "./diagnose.mjs";
 import { el, show } from "./dom.mjs";
-import { recentErrors } from "./errors.mjs";
 import { clock } from "./format.mjs";
 import { isBeingRead } from "./patch.mjs";
+import { findProblems } from "./sample.mjs";
 import { fragment } from "./scope.mjs";
 
-/** @import { Problem } from "./diagnose.mjs" */
-/** @import { RecentError } from "./errors.mjs" */
+/** @import { Finding } from "./sample.mjs" */
 /** @import { Scope } from "./scope.mjs" */
-/** @import { Snapshot } from "./snapshot.mjs" */
+/** @import { Group, Snapshot } from "./snapshot.mjs" */
 
-/** @typedef {Problem & {error?: RecentError}} Entry */
+/**
+ * @typedef {object} Location
+ * @property {string} [fun]
+ * @property {Group[]} shards the affected shards
+ * @property {string[]} nodes the IDs of the affected nodes
+ * @property {Scope} scope the narrowest view that covers them
+ */
+
+/** @typedef {Omit<Finding, "shards"> & Location & {ended?: number}} Problem ended is when it was last seen, if it is not current */
 
 const keepEndedMS = 300_000;
 const maxEntries = 200;
 
 export class ProblemList {
   #container;
-  /** @type {Entry[]} */
+  /** @type {Problem[]} */
   entries = [];
+  /** @type {string | undefined} why the list is not current */
+  failure;
 
   /** @param {HTMLElement} container */
   constructor(container) { this.#container = container; }
@@ -32,35 +40,39 @@ export class ProblemList {
   /**
    * Takes in the problems of a snapshot.
    * @param {Snapshot} snapshot
-   * @param {string} [_token]
+   * @param {string} [token]
    */
-  async update(snapshot, _token) {
-    const errors = recentErrors(snapshot);
-    this.record(diagnose(snapshot, errors), errors, Date.now());
+  async update(snapshot, token) {
+    try {
+      const findings = snapshot.members.length > 0 ? await findProblems(snapshot, token) : [];
+      const now = Date.now();
+      this.#record(findings.map((finding) => locate(finding, snapshot, now)), now);
+      this.failure = undefined;
+    } catch (e) {
+      this.failure = `The list is not current: ${/** @type {Error} */ (e).message}`;
+    }
   }
 
   /** Whether a current problem would quote an error message if the caller could read them. */
-  get needsMessages() { return this.current.some((problem) => problem.explains); }
+  get needsMessages() { return this.current.some((problem) => problem.quotes); }
 
   /**
    * @param {Problem[]} problems
-   * @param {RecentError[]} errors newest first
    * @param {number} now
    */
-  record(problems, errors, now) {
+  #record(problems, now) {
     /** @param {Problem} problem */
     const fresh = ({ ended = now }) => now - ended < keepEndedMS;
-    const found = new Map(problems.filter(fresh).slice(0, maxEntries).map((problem) => [problem.key, { ...problem, error: latestError(problem, errors) }]));
-    /** @type {Entry[]} */
+    const found = new Map(problems.map((problem) => [problem.key, problem]));
     const known = this.entries.map((old) => {
       const entry = found.get(old.key);
       found.delete(old.key);
-      // An earlier error that is no longer listed has become part of a current problem.
+      // An earlier error that is no longer listed is too old, or has become part of a current problem.
       return entry ?? { ...old, ended: old.kind === "recent" ? 0 : old.ended ?? now };
     });
     this.entries = [...known, ...found.values()];
     if (!isBeingRead(this.#container) || this.entries.length > 2 * maxEntries) {
-      /** @param {Entry} entry */
+      /** @param {Problem} problem */
       const rank = ({ ended, critical, kind }) => (ended !== undefined ? 3 : critical ? 0 : kind === "unknown" ? 2 : 1);
       this.entries = this.entries.filter(fresh).sort((a, b) => rank(a) - rank(b)).slice(0, maxEntries);
     }
@@ -102,23 +114,28 @@ export function hasShard(shards, key) {
 }
 
 /**
- * @param {Problem} problem
- * @param {RecentError[]} errors
+ * Ties a finding to the views of the page.
+ * @param {Finding} finding
+ * @param {Snapshot} snapshot
+ * @param {number} now
+ * @returns {Problem}
  */
-function latestError({ fun, shards, explains }, errors) {
-  if (!explains) return undefined;
-  /** @param {RecentError} error */
-  const atShard = (error) => shards.length === 0 || shards.some(({ scope }) => scope.locs?.every((loc) => error.locs.includes(loc)));
-  return errors.find((error) => (fun === undefined || error.fun === fun) && explains(error) && atShard(error));
+function locate(finding, snapshot, now) {
+  const { function: fun, nodes = [] } = finding;
+  if (finding.kind === "recent") return { ...finding, fun, nodes, shards: [], scope: { fun }, ended: now };
+  const shards = (finding.shards ?? []).map((locs) => snapshot.group({ fun, locs }));
+  const [named, ...others] = shards.filter(({ scope }) => scope.locs?.length);
+  const node = fun === undefined || nodes.length === 1 ? nodes[0] : undefined;
+  return { ...finding, fun, nodes, shards, scope: named && others.length === 0 ? named.scope : { fun, node } };
 }
 
-/** @param {Entry} entry */
-function item({ key, kind, critical, ended, title, detail, scope, error }) {
+/** @param {Problem} problem */
+function item({ key, kind, critical, ended, title, detail, scope, message }) {
   const severity = ended !== undefined ? "ended" : critical ? "critical" : "warning";
   const earlier = kind === "recent"; // the page has not seen it end
   return el("li", { "data-key": key, class: severity },
     el("span", { class: `badge ${severity}` }, earlier ? kind : severity),
     el("a", { href: fragment(scope) }, title),
     el("p", {}, ended !== undefined && !earlier && `Until ${clock(ended)}. `, detail),
-    error && el("code", { title: error.message }, error.message));
+    message && el("code", { title: message }, message));
 }

@@ -2,7 +2,6 @@
 // The rows and columns of the tables of functions, shards and nodes.
 
 import { sparkline } from "./chart.mjs";
-import { describeLoss } from "./diagnose.mjs";
 import { bytes, count, el, time } from "./dom.mjs";
 import { abbreviate, clock, compareNames, percent, rate, whole } from "./format.mjs";
 import { codes } from "./mpreg.mjs";
@@ -10,12 +9,12 @@ import { concerns, hasShard } from "./problems.mjs";
 import { callFragment, fragment } from "./scope.mjs";
 import { reachable } from "./watch.mjs";
 
-/** @import { Problem } from "./diagnose.mjs" */
+/** @import { Problem } from "./problems.mjs" */
 /** @import { Figures } from "./figures.mjs" */
 /** @import { History } from "./history.mjs" */
 /** @import { Monitor } from "./monitor.mjs" */
 /** @import { Scope } from "./scope.mjs" */
-/** @import { Group, Member, Snapshot } from "./snapshot.mjs" */
+/** @import { Group, Loss, Member, Snapshot } from "./snapshot.mjs" */
 /** @import { Column, Content } from "./table.mjs" */
 
 /**
@@ -268,4 +267,14 @@ function callColumns({ history }, callers) {
     number("Running", (r) => current(r)?.running, whole, { kind: "wide" }),
     number("Oldest", (r) => current(r)?.oldestMS || undefined, time, { kind: "wide", help: "The age of the oldest running call" }),
   ];
+}
+
+/**
+ * Says how a shard lost its last provider.
+ * @param {Loss} lost
+ */
+function describeLoss({ cause, node, ms }) {
+  const name = node || "its node";
+  const event = { unregistered: `unregistered on ${name}`, disconnected: `a worker on ${name} disconnected` }[cause] ?? `${name} ${cause}`;
+  return `${event} ${time(Math.max(ms, 1000))} ago`;
 }

@@ -1,0 +1,76 @@
+// @ts-check
+// Sends what the page has read to its node, which finds the problems in it. See internal/diagnosis for the format.
+
+import { counters } from "./monitor.mjs";
+import { codes } from "./mpreg.mjs";
+import { reachable } from "./watch.mjs";
+
+/** @import { Activity, Counts, Monitor } from "./monitor.mjs" */
+/** @import { Member, Snapshot } from "./snapshot.mjs" */
+
+/**
+ * A problem as the node returns it.
+ * @typedef {object} Finding
+ * @property {string} key identifies it across samples
+ * @property {string} kind its label
+ * @property {boolean} critical
+ * @property {string} title
+ * @property {string} detail
+ * @property {string} [function]
+ * @property {string[][]} [shards] the locs of the affected shards
+ * @property {string[]} [nodes] the IDs of the affected nodes
+ * @property {string} [message] of its latest error
+ * @property {boolean} [quotes] whether it can have a message
+ */
+
+const endpoint = new URL("problems", import.meta.url);
+const timeoutMS = 5000;
+
+/**
+ * Returns the problems of a snapshot, the most urgent first.
+ * @param {Snapshot} snapshot
+ * @param {string} [token]
+ * @returns {Promise<Finding[]>}
+ */
+export async function findProblems({ members, monitors }, token) {
+  const nodes = members.map((member) => node(member, monitors.get(member.id)));
+  const text = JSON.stringify({ nodes }, (_, value) => (typeof value === "bigint" ? Number(value) : value));
+  const body = await new Response(new Blob([text]).stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer();
+  const headers = { "Content-Type": "application/gzip", ...(token && { Authorization: `Bearer ${token}` }) };
+  const response = await fetch(endpoint, { method: "POST", headers, body, signal: AbortSignal.timeout(timeoutMS) });
+  if (response.ok) return response.json();
+  const plain = response.headers.get("Content-Type")?.startsWith("text/plain"); // a proxy may send a page
+  throw new Error(plain ? (await response.text()).trim() : `HTTP ${response.status}`);
+}
+
+/**
+ * @param {Member} member
+ * @param {Monitor | undefined} monitor
+ */
+function node(member, monitor) {
+  const functions = member.functions.map(({ name, locs, signature }) => ({ name, locs, signature }));
+  const known = { member: { ...member, functions }, errors: monitor?.errors };
+  if (!monitor || !reachable(member)) return known;
+  const { status, activity, failure } = monitor;
+  return {
+    ...known, status, activity, seconds: monitor.measured ? monitor.seconds : 0,
+    increase: activity.map((entry) => ({ ...increase(monitor, entry), shards: entry.shards?.map((shard) => increase(monitor, entry, shard)) })),
+    failure: failure?.message, failures: failure?.code === codes.permissionDenied ? 0 : monitor.failures,
+  };
+}
+
+/**
+ * Returns how much the counters of an entry, or of one of its shards, have grown in the monitor's window.
+ * @param {Monitor} monitor
+ * @param {Activity} entry
+ * @param {Activity} [shard]
+ */
+function increase(monitor, entry, shard) {
+  /** @type {Counts} */
+  const total = { took: [] };
+  for (const counts of monitor.increases(entry, shard).list) {
+    for (const [i, n] of counts.took.entries()) total.took[i] = (total.took[i] ?? 0) + n;
+    for (const name of counters) if (counts[name]) total[name] = (total[name] ?? 0) + counts[name];
+  }
+  return { name: entry.name, locs: (shard ?? entry).locs, ...total };
+}

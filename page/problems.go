@@ -1,0 +1,106 @@
+package page
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+)
+
+// The limits of POST /page/problems.
+const (
+	maxSampleBytes   = 16 << 20 // before and after decompression
+	maxSampleObjects = 200_000  // an empty one takes 3 bytes to send, and hundreds to hold
+	maxSampleNodes   = 2000
+	maxProblems      = 200
+	maxDiagnoses     = 4 // at once; further requests fail, and the UI sends its next sample
+	transferTimeout  = 10 * time.Second
+)
+
+var errTooLarge = errors.New("the cluster is too large for the problem list; use mpreg top")
+
+// A diagnoser serves POST /page/problems. The UI sends what it has read from the nodes, and gets the problems in it.
+// The node makes no call and keeps nothing, so the response holds only what the caller's token could read.
+type diagnoser struct {
+	server *mpreg.Server
+	slots  chan struct{}
+}
+
+func newDiagnoser(s *mpreg.Server) *diagnoser {
+	return &diagnoser{server: s, slots: make(chan struct{}, maxDiagnoses)}
+}
+
+func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Only callers may use the node's CPU. Server.Handle would also require a permission that tokens for the UI lack.
+	if _, err := d.server.ClientFor(r); err != nil {
+		reject(w, err)
+		return
+	}
+	select {
+	case d.slots <- struct{}{}:
+		defer func() { <-d.slots }()
+	default:
+		http.Error(w, "the node is busy with other viewers", http.StatusTooManyRequests)
+		return
+	}
+	// A slow caller must not keep its slot. An application's middleware may not support deadlines.
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Now().Add(transferTimeout))
+	sample, err := readSample(w, r)
+	if err != nil {
+		reject(w, err)
+		return
+	}
+	sample.Time = time.Now() // the sample's times are those of nodes, and a browser's clock may be far off
+	problems := diagnosis.Diagnose(sample)
+	_ = control.SetWriteDeadline(time.Now().Add(transferTimeout))
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	_ = json.NewEncoder(w).Encode(append([]*diagnosis.Problem{}, problems[:min(len(problems), maxProblems)]...)) // fails if the caller is gone
+}
+
+// readSample decodes a body of JSON, compressed with gzip.
+func readSample(w http.ResponseWriter, r *http.Request) (*diagnosis.Sample, error) {
+	body, err := gzip.NewReader(http.MaxBytesReader(w, r.Body, maxSampleBytes))
+	if err != nil {
+		return nil, fmt.Errorf("invalid sample: %w", err)
+	}
+	text, err := io.ReadAll(io.LimitReader(body, maxSampleBytes+1))
+	if err != nil {
+		return nil, fmt.Errorf("invalid sample: %w", err)
+	}
+	if len(text) > maxSampleBytes || bytes.Count(text, []byte("{")) > maxSampleObjects {
+		return nil, errTooLarge
+	}
+	var sample diagnosis.Sample
+	if err := json.Unmarshal(text, &sample); err != nil {
+		return nil, fmt.Errorf("invalid sample: %w", err)
+	}
+	if len(sample.Nodes) > maxSampleNodes {
+		return nil, errTooLarge
+	}
+	return &sample, nil
+}
+
+func reject(w http.ResponseWriter, err error) {
+	status := http.StatusBadRequest
+	switch {
+	case errors.Is(err, errTooLarge):
+		status = http.StatusRequestEntityTooLarge
+	case errors.Is(err, mpreg.Unauthenticated):
+		w.Header().Set("WWW-Authenticate", "Bearer")
+		status = http.StatusUnauthorized
+	case errors.Is(err, mpreg.PermissionDenied):
+		status = http.StatusForbidden
+	case errors.Is(err, mpreg.Unavailable), errors.Is(err, mpreg.Internal):
+		status = http.StatusServiceUnavailable
+	}
+	http.Error(w, err.Error(), status)
+}
