@@ -71,7 +71,9 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 	c.recordLocalChange(before, change, vacated)
 	change.Absences, change.SetsAbsences = c.takeAbsences()
 	change.Absences = c.appendRestart(change.Absences, change.SetsAbsences, change.SetsResources)
-	if !change.SetsResources && !change.SetsAbsences && len(change.Removed)+len(change.Added)+len(change.Absences) == 0 {
+	change.Certificates = c.certificates.takeChange()
+	entries := len(change.Removed) + len(change.Added) + len(change.Absences) + len(change.Certificates)
+	if !change.SetsResources && !change.SetsAbsences && entries == 0 {
 		return
 	}
 	delta, err := wire.AppendDelta(nil, change)
@@ -86,6 +88,7 @@ func (c *Cluster) announce(m *gossip.Machine, now time.Duration) {
 func (c *Cluster) announceSnapshot(m *gossip.Machine, now time.Duration) {
 	catalog := c.offers.Catalog()
 	catalog.Absences = c.appendRestart(c.absences.rebuild(&c.lost, c.relaysLosses()), true, false)
+	catalog.Certificates = c.certificates.list
 	snapshot, err := wire.AppendCatalog(nil, catalog)
 	c.needsSnapshot = err != nil
 	if err != nil {

@@ -24,7 +24,7 @@ type memberOffers struct {
 	size    int // number of deltas plus the offers and absences in them
 }
 
-// base returns the catalog without the pending deltas. Its resources are current.
+// base returns the catalog without the pending deltas. Its resources and certificates are current.
 func (o *memberOffers) base() *wire.Catalog {
 	if o.catalog == nil {
 		return emptyCatalog
@@ -43,7 +43,7 @@ func (o *memberOffers) all() *wire.Catalog {
 func (o *memberOffers) apply(d *wire.Delta) {
 	o.deltas = append(o.deltas, d)
 	o.size += len(d.Added) + len(d.Removed) + len(d.Absences) + 1
-	if base := o.base(); d.SetsResources || o.size > (len(base.Functions)+len(base.Absences))/4 {
+	if base := o.base(); d.SetsResources || len(d.Certificates) > 0 || o.size > (len(base.Functions)+len(base.Absences))/4 {
 		o.all()
 	}
 }

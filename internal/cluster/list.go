@@ -67,6 +67,7 @@ func (c *Cluster) Members() []MemberInfo {
 	}
 	load := uint64(max(node.Local.InFlight(), 0))
 	self.Load = &load
+	self.Certificates, self.CertificatesDue = node.Options.Certificates(node.Log).Times()
 	list := []MemberInfo{self}
 	catalogs := []*wire.Catalog{nil}
 	runs := []run{{seen: node.Started}}
@@ -195,6 +196,7 @@ func (c *Cluster) memberSummary(m *Member) MemberInfo {
 		ID: m.ID, Name: m.name, State: memberState(m.state),
 		URLs: append([]string{}, m.urls...), Resources: append([]string{}, m.offers.base().Resources...),
 	}
+	out.setCertificates(m.offers.base().Certificates)
 	if c.machine == nil {
 		return out
 	}

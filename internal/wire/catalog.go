@@ -11,9 +11,10 @@ import (
 // Catalog lists what a node offers. Gossip distributes it in [Metadata.Parts], encoded by
 // [AppendCatalog], and a [Delta] updates it. The zero value is an empty catalog.
 type Catalog struct {
-	Resources []string // locs (labels) shared by all of the node's functions
-	Functions []Offer
-	Absences  []Absence
+	Resources    []string // locs (labels) shared by all of the node's functions
+	Functions    []Offer
+	Absences     []Absence
+	Certificates []Certificate
 }
 
 // Offer is a function registered under one set of locs. A function has one offer per set.
@@ -69,7 +70,7 @@ func (c *Catalog) validate() *rpcerr.Error {
 	var b fieldChecker
 	b.names("resources", c.Resources, MaxLocs)
 	b.offers("functions", c.Functions)
-	return cmp.Or(b.err, validateAbsences(c.Absences))
+	return cmp.Or(b.err, validateAbsences(c.Absences), validateCertificates(c.Certificates))
 }
 
 // validate applies the catalog limits to a delta.
@@ -78,7 +79,7 @@ func (d *Delta) validate() *rpcerr.Error {
 	b.names("resources", d.Resources, MaxLocs)
 	b.keys("removed", d.Removed)
 	b.offers("added", d.Added)
-	return cmp.Or(b.err, validateAbsences(d.Absences))
+	return cmp.Or(b.err, validateAbsences(d.Absences), validateCertificates(d.Certificates))
 }
 
 func (b *fieldChecker) keys(field string, list []OfferKey) {
@@ -132,6 +133,7 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	if len(c.Absences) > 0 {
 		t.absences(tagAbsences, c.Absences)
 	}
+	t.certificates(c.Certificates)
 	return t.appendTo(dst), nil
 }
 
@@ -146,7 +148,9 @@ func (d *tableReader) catalog(text string) (*Catalog, error) {
 	d.stringReader = stringReader{label: catalogLabel, rest: text}
 	d.tables()
 	c := &Catalog{Resources: d.set("resources"), Functions: d.offers("functions")}
-	c.Absences, _ = d.tags()
+	tags := d.tags()
+	c.Absences = tags.absences
+	c.Certificates = tags.certificates
 	if err := d.end(); err != nil {
 		return nil, err
 	}

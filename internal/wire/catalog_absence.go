@@ -123,27 +123,17 @@ func (t *tableWriter) absences(tag byte, list []Absence) {
 		t.keys(a.Offers)
 		t.keys(a.Retired)
 	}
-	value := t.body[start:]
-	t.tlv = binary.AppendUvarint([]byte{tag}, uint64(len(value)))
-	t.tlv = append(t.tlv, value...)
-	t.body = t.body[:start]
+	t.moveToTLV(tag, start)
 }
 
-// absences decodes the value of a TLV. Bytes after the list are ignored, so that later versions can add to it.
-func (d *tableReader) absences(value string) (list []Absence) {
+func (d *tableReader) absences() (list []Absence) {
 	const field, minSize = "absences", 8
-	rest := d.rest
-	d.rest = value
 	for n := d.count(field, minSize); n > 0 && d.err == nil; n-- {
 		list = append(list, Absence{
 			Node: d.str(field), Name: d.str(field),
 			Serial: d.uvarint(field), Cause: AbsenceCause(d.uvarint(field)), SinceMS: d.uvarint(field),
 			Resources: d.set(field), Offers: d.keys(field), Retired: d.keys(field),
 		})
-	}
-	if d.err == nil {
-		d.skipped = d.skipped || d.rest != ""
-		d.rest = rest
 	}
 	return list
 }

@@ -13,6 +13,7 @@ type Delta struct {
 	Added         []Offer   // each replaces any existing offer with the same key
 	Absences      []Absence // replaces Catalog.Absences if SetsAbsences is true; otherwise see editAbsences
 	SetsAbsences  bool
+	Certificates  []Certificate // replaces Catalog.Certificates unless it is empty
 }
 
 // OfferKey uniquely identifies an offer within a catalog. The order of Locs is
@@ -48,6 +49,10 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 	if d.SetsResources {
 		next.Resources = d.Resources
 	}
+	next.Certificates = c.Certificates
+	if len(d.Certificates) > 0 {
+		next.Certificates = d.Certificates
+	}
 	add := func(o Offer) {
 		scratch = appendKey(scratch[:0], o.Name, o.Locs)
 		i, changed := changes[string(scratch)]
@@ -81,6 +86,9 @@ func MergeDeltas(deltas []*Delta) *Delta {
 	for _, c := range deltas {
 		if c.SetsResources {
 			d.Resources, d.SetsResources = c.Resources, true
+		}
+		if len(c.Certificates) > 0 {
+			d.Certificates = c.Certificates
 		}
 		for _, key := range c.Removed {
 			scratch = appendKey(scratch[:0], key.Name, key.Locs)
@@ -137,6 +145,7 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	} else if len(d.Absences) > 0 {
 		t.absences(tagAbsenceEdits, d.Absences)
 	}
+	t.certificates(d.Certificates)
 	return t.appendTo(dst), nil
 }
 
@@ -161,7 +170,10 @@ func (d *tableReader) delta(text string) (*Delta, error) {
 	}
 	delta.Removed = d.keys("removed")
 	delta.Added = d.offers("added")
-	delta.Absences, delta.SetsAbsences = d.tags()
+	tags := d.tags()
+	delta.Absences = tags.absences
+	delta.SetsAbsences = tags.setsAbsences
+	delta.Certificates = tags.certificates
 	if err := d.end(); err != nil {
 		return nil, err
 	}

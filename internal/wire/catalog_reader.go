@@ -188,25 +188,46 @@ func (d *tableReader) set(field string) []string {
 	return nil
 }
 
-// tags reads the final TLVs, and reports whether the absences in them are a whole list rather than edits.
-func (d *tableReader) tags() (absences []Absence, whole bool) {
+// catalogTags holds the known TLVs of a catalog or delta.
+type catalogTags struct {
+	absences     []Absence
+	setsAbsences bool // they are a whole list rather than edits
+	certificates []Certificate
+}
+
+// tags reads the final TLVs.
+func (d *tableReader) tags() (tags catalogTags) {
 	const minSize = 2
 	for range d.count("tlvs", minSize) {
 		tag := d.uvarint("tlvs")
 		value := d.bytes("tlvs")
 		switch {
 		case d.err != nil:
-			return nil, false
+			return catalogTags{}
 		case tag == tagAbsences, tag == tagAbsenceEdits && d.label == deltaLabel:
-			absences = d.absences(value)
-			whole = tag == tagAbsences
+			tags.absences = readTLV(d, value, d.absences)
+			tags.setsAbsences = tag == tagAbsences
+		case tag == tagCertificates:
+			tags.certificates = readTLV(d, value, d.certificates)
 		case tag%2 == 0:
 			d.fail("tlvs", "has unknown required tag %d", tag)
 		default:
 			d.skipped = true
 		}
 	}
-	return absences, whole
+	return tags
+}
+
+// readTLV decodes the value of a TLV. Bytes after the list are ignored, so that later versions can add to it.
+func readTLV[T any](d *tableReader, value string, read func() []T) []T {
+	rest := d.rest
+	d.rest = value
+	list := read()
+	if d.err == nil {
+		d.skipped = d.skipped || d.rest != ""
+		d.rest = rest
+	}
+	return list
 }
 
 // end rejects trailing bytes, and returns the first error.

@@ -14,7 +14,8 @@ type tableWriter struct {
 
 	stringTable, setTable, body []byte
 
-	tlv []byte // the only TLV, or nil
+	tlvs     []byte
+	tlvCount byte
 }
 
 // str interns s and writes its index.
@@ -64,16 +65,22 @@ func (t *tableWriter) intern(s string) int {
 	return len(t.strings)
 }
 
+// moveToTLV makes the end of the body, from start, the value of a TLV.
+func (t *tableWriter) moveToTLV(tag byte, start int) {
+	value := t.body[start:]
+	t.tlvs = binary.AppendUvarint(append(t.tlvs, tag), uint64(len(value)))
+	t.tlvs = append(t.tlvs, value...)
+	t.tlvCount++
+	t.body = t.body[:start]
+}
+
 // appendTo appends the version, the tables, the body and the TLV list.
 func (t *tableWriter) appendTo(dst []byte) []byte {
-	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.body)+len(t.tlv))
+	dst = slices.Grow(dst, 16+len(t.stringTable)+len(t.setTable)+len(t.body)+len(t.tlvs))
 	dst = binary.AppendUvarint(append(dst, catalogVersion), uint64(len(t.strings)))
 	dst = append(dst, t.stringTable...)
 	dst = binary.AppendUvarint(dst, uint64(len(t.sets)))
 	dst = append(dst, t.setTable...)
 	dst = append(dst, t.body...)
-	if t.tlv == nil {
-		return append(dst, 0)
-	}
-	return append(append(dst, 1), t.tlv...)
+	return append(append(dst, t.tlvCount), t.tlvs...)
 }

@@ -32,7 +32,7 @@ func TestStatus(t *testing.T) {
 	}
 	want := mpreg.Status{
 		Node: "a", NodeID: s.ID(), Cluster: "c", URL: s.URL(), State: "running", Ready: true, Functions: 1, RetryBudget: 100,
-		Members: mpreg.MemberCounts{Alive: 1},
+		Version: "(devel)", MpregVersion: "(devel)", Members: mpreg.MemberCounts{Alive: 1},
 	}
 	asked.InFlight = 0
 	for _, status := range []mpreg.Status{got, asked} {

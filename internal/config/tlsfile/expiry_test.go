@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/internal/config/tlsfile"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // keyOf returns the key of the subject with a one-letter name.
@@ -24,6 +25,10 @@ func keyOf(name string) ed25519.PrivateKey {
 }
 
 func endOf(year int) time.Time { return time.Date(year, 12, 31, 0, 0, 0, 0, time.UTC) }
+
+func until(year int) health.Validity {
+	return health.Validity{Due: endOf(year).AddDate(0, 0, -14), Expires: endOf(year)}
+}
 
 func issue(t *testing.T, subject, issuer string, year int) []byte {
 	t.Helper()
@@ -60,7 +65,7 @@ func TestExpiry(t *testing.T) {
 		expect := func(when string, node, ca, clientCA int) {
 			t.Helper()
 			<-time.After(time.Second)
-			want := tlsfile.Expiry{"node": endOf(node), "ca": endOf(ca), "client_ca": endOf(clientCA)}
+			want := health.Certificates{"node": until(node), "ca": until(ca), "client_ca": until(clientCA)}
 			if diff := cmp.Diff(want, source.Expiry(slog.New(slog.DiscardHandler))); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", when, diff)
 			}

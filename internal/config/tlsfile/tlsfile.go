@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
@@ -29,7 +30,7 @@ type Source struct {
 
 type configs struct {
 	server, client *tls.Config
-	expiry         Expiry
+	expiry         health.Certificates
 }
 
 // Open loads and validates the files.
@@ -57,10 +58,10 @@ func (s *Source) Server(log *slog.Logger) *tls.Config {
 func (s *Source) Client(log *slog.Logger) *tls.Config { return s.files.Latest(log).client }
 
 // Expiry returns when the certificates in use expire. The map must not be modified.
-func (s *Source) Expiry(log *slog.Logger) Expiry { return s.files.Latest(log).expiry }
+func (s *Source) Expiry(log *slog.Logger) health.Certificates { return s.files.Latest(log).expiry }
 
 func (f Files) load() (c configs, err error) {
-	c.expiry = make(Expiry)
+	c.expiry = make(health.Certificates)
 	c.server = &tls.Config{MinVersion: tls.VersionTLS12}
 	c.client = &tls.Config{MinVersion: tls.VersionTLS12}
 	if f.Cert != "" || f.Key != "" {
@@ -115,20 +116,20 @@ func (f Files) loadKeyPair() (pair tls.Certificate, err error) {
 }
 
 // loadCAs returns the CAs of a file and their expiry. own has this end's certificate, if any.
-func loadCAs(name string, own *tls.Config) (*x509.CertPool, time.Time, error) {
+func loadCAs(name string, own *tls.Config) (*x509.CertPool, health.Validity, error) {
 	data, err := textfile.Read(name)
 	if err != nil {
-		return nil, time.Time{}, err
+		return nil, health.Validity{}, err
 	}
 	cas := parseCertificates(data)
 	if len(cas) == 0 {
-		return nil, time.Time{}, fmt.Errorf("%s contains no PEM certificate", name)
+		return nil, health.Validity{}, fmt.Errorf("%s contains no PEM certificate", name)
 	}
 	roots := x509.NewCertPool()
 	for _, ca := range cas {
 		roots.AddCert(ca)
 	}
-	return roots, caExpiry(cas, ownChain(own)), nil
+	return roots, health.ValidityOf(decisiveCA(cas, ownChain(own))), nil
 }
 
 // parseCertificates reads certificates in PEM form, or in DER form as exported by Windows. Like

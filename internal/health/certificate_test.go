@@ -25,3 +25,12 @@ func TestCertificateDue(t *testing.T) {
 		}
 	}
 }
+
+func TestValidityOfChain(t *testing.T) {
+	day := func(n int) time.Time { return time.Date(2030, time.March, n, 0, 0, 0, 0, time.UTC) }
+	leaf := &x509.Certificate{NotBefore: day(19), NotAfter: day(20)}
+	intermediate := &x509.Certificate{NotBefore: day(1), NotAfter: day(25)}
+	if got, want := health.ValidityOf(leaf, intermediate), (health.Validity{Due: day(11), Expires: day(20)}); got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
