@@ -53,7 +53,6 @@ var (
 )
 
 // picture returns a summary, the problems, the nodes, and the functions or else the errors and shards of one.
-// If they do not all fit, the problems take what they need, and the other sections share the rest equally.
 func (o *overview) picture(columns, rows int) []row {
 	states := make(map[string]int)
 	for i := range o.Nodes {
@@ -67,25 +66,34 @@ func (o *overview) picture(columns, rows int) []row {
 		sections = [][]row{sections[0], o.errorRows(), sections[1], o.shardRows(columns)}
 	}
 	sections = slices.DeleteFunc(sections, func(s []row) bool { return len(s) == 0 })
-	heights := make([]int, len(sections))
-	left := rows - 1 - len(sections)
-	if len(o.Problems) > 0 {
-		const reserved = 3 // for each other section: its heading, its first row and the number of the rest
-		heights[0] = min(len(sections[0]), max(left-reserved*(len(sections)-1), 0))
-		left -= heights[0]
-	}
-	for grown := true; grown; {
-		grown = false
-		for i := range heights {
-			if left > 0 && heights[i] < len(sections[i]) {
-				heights[i], left, grown = heights[i]+1, left-1, true
-			}
-		}
-	}
+	heights := shareRows(sections, rows-1-len(sections), len(o.Problems) > 0)
 	for i, section := range sections {
 		picture = append(append(picture, nil), shortened(section, heights[i])...)
 	}
 	return picture
+}
+
+// shareRows divides rows equally among sections that may not all fit. If the first is urgent, the others get only
+// a minimum until it is complete.
+func shareRows(sections [][]row, left int, urgent bool) []int {
+	const minimum = 3 // a heading, a row, and the number of the rest
+	heights := make([]int, len(sections))
+	grow := func(sections [][]row, limit int) {
+		for grown := true; grown; {
+			grown = false
+			for i := range sections {
+				if left > 0 && heights[i] < min(len(sections[i]), limit) {
+					heights[i], left, grown = heights[i]+1, left-1, true
+				}
+			}
+		}
+	}
+	if urgent {
+		grow(sections, minimum)
+		grow(sections[:1], unbounded)
+	}
+	grow(sections, unbounded)
+	return heights
 }
 
 func (o *overview) problemRows(columns int) []row {
