@@ -1,5 +1,7 @@
 # Alerts for mpreg nodes. To monitor several clusters, add a label such as "cluster" to the scrape
-# configuration and to the "by" lists.
+# configuration and to the "by" and "on" lists.
+#
+# The thresholds are those of "mpreg top" and the web UI. Built-in functions are left out, because those tools call them.
 groups:
   - name: mpreg
     rules:
@@ -14,6 +16,18 @@ groups:
         annotations:
           summary: No node of {{ $labels.job }} is up
           description: All nodes have stopped, or Prometheus cannot find or scrape them. Run "mpreg doctor" against one.
+
+      # A target is a node if it was one during the last day, if its job's name has "mpreg", or if it has this alert.
+      - alert: MpregScrapeFails
+        expr: |
+          up == 0
+            and on (job, instance) (last_over_time(mpreg_ready[1d]) or up{job=~".*mpreg.*"} or ALERTS{alertname="MpregScrapeFails"})
+            and on (job) mpreg_ready
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
 
       - alert: MpregNodeNotReady
         expr: mpreg_ready == 0
@@ -53,25 +67,56 @@ groups:
           summary: Nodes of {{ $labels.job }} disagree about the member list
           description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
 
+      # Only peers can tell a crash from a restart. For a node without any, this counts the IDs that it has had.
+      - alert: MpregNodeCrashLoop
+        expr: |
+          max by (job, member) (mpreg_member_recent_crashes) >= 3
+            or max by (job, member) (label_replace(
+              count by (job, instance) (last_over_time(mpreg_info[10m])) - 1 >= 3
+                and on (job, instance) max_over_time(mpreg_members{state="alive"}[10m]) == 1,
+              "member", "$1", "instance", "(.*)"))
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.member }} is in a crash loop
+          description: It has crashed {{ $value }} times in 10 minutes. Its log, or that of its host, has the cause.
+
+      - alert: MpregWorkerCrashLoop
+        expr: max by (job, instance, command) (mpreg_worker_recent_crashes) >= 3
+        labels: {severity: critical}
+        annotations:
+          summary: Worker {{ $labels.command }} on {{ $labels.instance }} is in a crash loop
+          description: It has crashed {{ $value }} times in 10 minutes. "mpreg status" shows its last exit, and the node's log has its output.
+
+      - record: mpreg:calls:rate5m
+        expr: |
+          sum by (job, function, instance, role, outcome)
+            (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", function!="unknown", outcome!="canceled"}[5m]))
+
+      # A burst of errors stays in a rate for 5 minutes, so those of a rolling restart would add up to one long
+      # failure. The alerts about errors therefore skip a function whose latest calls have all succeeded.
+      - record: mpreg:calls_recovered:rate2m
+        expr: |
+          sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])) > 0
+            unless sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!~"ok|canceled"}[2m])) > 0
+
       - alert: MpregCallsFail
         expr: |
-          sum by (job, function) (rate(mpreg_calls_total{role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded"}[5m]))
-            / sum by (job, function) (rate(mpreg_calls_total{role=~"local|forwarded"}[5m])) > 0.05
+          sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded"}[5m]))
+            / sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded"}[5m])) >= 0.01
+            unless mpreg:calls_recovered:rate2m
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.function }} fail"
           description: The dashboard's row "Which function, which node" shows where.
-
-      - record: mpreg:calls:rate5m
-        expr: sum by (job, function, instance, role, outcome) (rate(mpreg_calls_total{function!="unknown", outcome!="canceled"}[5m]))
 
       # Unlike MpregCallsFail, this counts every error, including those that the function returns.
       - alert: MpregFunctionFails
         expr: |
           sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
-            / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.5
+            / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 0.25
             and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) * 300 >= 10
+            unless mpreg:calls_recovered:rate2m
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -82,11 +127,11 @@ groups:
       - alert: MpregFunctionFailsOnOneNode
         expr: |
           sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome!~"ok|not_found"})
-            / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) > 0.5
-            and sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) * 300 >= 10
-            and on (job, function)
+            / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) >= 0.25
+            > on (job, function) group_left 4 * (1 - max by (job, function) (
               sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome="ok"})
-                / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) > 0.75
+                / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"})))
+            and sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) * 300 >= 10
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -126,17 +171,17 @@ groups:
       - record: mpreg:call_duration_seconds:median5m
         expr: |
           histogram_quantile(0.5, sum by (le, job, function, instance)
-            (rate(mpreg_call_duration_seconds_bucket{role=~"local|remote"}[5m])))
+            (rate(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote"}[5m])))
 
       # The load balancer avoids a node after one slow call, so the median there may come from that call
       # alone. The last condition ignores a node with fewer than 10 calls.
       - alert: MpregFunctionSlowOnOneNode
         expr: |
-          mpreg:call_duration_seconds:median5m > 0.05
-            and mpreg:call_duration_seconds:median5m > on (job, function) group_left
-            4 * min by (job, function) (mpreg:call_duration_seconds:median5m)
+          mpreg:call_duration_seconds:median5m
+            >= on (job, function) group_left 4 * min by (job, function) (mpreg:call_duration_seconds:median5m)
+            >= on (job, function) group_left 0.05 + min by (job, function) (mpreg:call_duration_seconds:median5m)
             and sum by (job, function, instance)
-              (increase(mpreg_call_duration_seconds_bucket{role=~"local|remote", le="+Inf"}[5m])) >= 10
+              (increase(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote", le="+Inf"}[5m])) >= 10
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -168,17 +213,39 @@ groups:
           description: A shard's last provider has died, stopped or exited, or a pattern matches no shard. "mpreg peers" lists the nodes that have gone.
 
       - alert: MpregContextIgnored
-        expr: sum by (job, instance, function) (mpreg_ignoring_calls) > 0
+        expr: sum by (job, instance, function) (mpreg_ignoring_calls{function!~"mpreg[.].*|echos?|list_peers"}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.function }} keeps running on {{ $labels.instance }} after cancellation"
           description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.
 
+      # A node whose certificate has expired cannot be scraped, so its last values stand for as long as it is a target.
+      - record: mpreg:certificate_expiry_timestamp_seconds:last
+        expr: |
+          mpreg_certificate_expiry_timestamp_seconds
+            or (last_over_time(mpreg:certificate_expiry_timestamp_seconds:last[1h]) and on (job, instance) up == 0)
+
+      # Older nodes do not say when a certificate is due.
+      - record: mpreg:certificate_due_timestamp_seconds:last
+        expr: |
+          mpreg_certificate_due_timestamp_seconds
+            or mpreg_certificate_expiry_timestamp_seconds - 14 * 86400
+            or (last_over_time(mpreg:certificate_due_timestamp_seconds:last[1h]) and on (job, instance) up == 0)
+
       - alert: MpregCertificateExpires
-        expr: mpreg_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: mpreg:certificate_expiry_timestamp_seconds:last - time() and mpreg:certificate_due_timestamp_seconds:last <= time()
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in less than 14 days
+          summary: >-
+            The {{ $labels.certificate }} certificate of {{ $labels.instance }}
+            {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}
           description: Replace its file. The node reloads it without a restart.
+
+      - alert: MpregCertificateExpired
+        expr: mpreg:certificate_expiry_timestamp_seconds:last <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} has expired
+          description: New connections fail. Replace its file; the node reloads it without a restart.

@@ -53,7 +53,7 @@ tests:
       - eval_time: 15m
         alertname: MpregCallsFail
         exp_alerts:
-          - exp_labels: {severity: critical, job: mpreg, function: f}
+          - exp_labels: {severity: warning, job: mpreg, function: f}
             exp_annotations:
               summary: 10% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
@@ -330,6 +330,199 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, certificate: ca}
             exp_annotations:
-              summary: The ca certificate of a expires in less than 14 days
+              summary: The ca certificate of a expires in 9d 23h 51m 0s
               description: Replace its file. The node reloads it without a restart.
       - {eval_time: 10m, alertname: MpregCertificateExpires}
+
+  - name: certificates expire at 20m and scrapes fail, until at 3h a is renewed, b is retired and c gives up TLS
+    interval: 1m
+    input_series:
+      - {series: 'up{job="mpreg", instance="a"}', values: 1x19 0x159 1x10}
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1200x19 stale _x159 31536000x10}
+      - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 0x19 stale _x159 30326400x10}
+      - {series: 'up{job="mpreg", instance="b"}', values: 1x19 0x159 stale}
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="b", certificate="node"}', values: 1200x19 stale}
+      - {series: 'up{job="mpreg", instance="c"}', values: 1x19 0x159 1x10}
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="c", certificate="node"}', values: 1200x19 stale}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: MpregCertificateExpired}
+      - eval_time: 179m
+        alertname: MpregCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, certificate: node}
+            exp_annotations:
+              summary: The node certificate of a has expired
+              description: Replace its file. The node reloads it without a restart.
+          - exp_labels: {severity: warning, job: mpreg, instance: b, certificate: node}
+            exp_annotations:
+              summary: The node certificate of b has expired
+              description: Replace its file. The node reloads it without a restart.
+          - exp_labels: {severity: warning, job: mpreg, instance: c, certificate: node}
+            exp_annotations:
+              summary: The node certificate of c has expired
+              description: Replace its file. The node reloads it without a restart.
+      - eval_time: 179m
+        alertname: MpregCertificateExpired
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, instance: a, certificate: node}
+            exp_annotations:
+              summary: The node certificate of a has expired
+              description: New connections fail. Replace its file; the node reloads it without a restart.
+          - exp_labels: {severity: critical, job: mpreg, instance: b, certificate: node}
+            exp_annotations:
+              summary: The node certificate of b has expired
+              description: New connections fail. Replace its file; the node reloads it without a restart.
+          - exp_labels: {severity: critical, job: mpreg, instance: c, certificate: node}
+            exp_annotations:
+              summary: The node certificate of c has expired
+              description: New connections fail. Replace its file; the node reloads it without a restart.
+      - {eval_time: 180m, alertname: MpregCertificateExpires}
+      - {eval_time: 180m, alertname: MpregCertificateExpired}
+
+  - name: a certificate that is valid for two hours, and is not renewed
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1800x60}
+      - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1080x60}
+    alert_rule_test:
+      - {eval_time: 22m, alertname: MpregCertificateExpires}
+      - eval_time: 24m
+        alertname: MpregCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, certificate: node}
+            exp_annotations:
+              summary: The node certificate of a expires in 6m 0s
+              description: Replace its file. The node reloads it without a restart.
+
+  - name: a node that can no longer be scraped, one that never could, another program, and a cluster that is down
+    interval: 30s
+    input_series:
+      - {series: 'up{job="pods", instance="a"}', values: 1x60}
+      - {series: 'mpreg_ready{job="pods", instance="a"}', values: 1x60}
+      - {series: 'up{job="pods", instance="b"}', values: 1x9 0x19 1x30}
+      - {series: 'mpreg_ready{job="pods", instance="b"}', values: 1x9 stale _x19 1x30}
+      - {series: 'up{job="pods", instance="another-program"}', values: 0x60}
+      - {series: 'up{job="mpreg", instance="a"}', values: 1x60}
+      - {series: 'mpreg_ready{job="mpreg", instance="a"}', values: 1x60}
+      - {series: 'up{job="mpreg", instance="b"}', values: 0x9 stale}
+      - {series: 'up{job="mpreg-down", instance="a"}', values: 0x60}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: MpregScrapeFails}
+      - eval_time: 4m
+        alertname: MpregScrapeFails
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: b}
+            exp_annotations:
+              summary: b cannot be scraped
+              description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
+      - {eval_time: 7m, alertname: MpregScrapeFails}
+      - eval_time: 9m
+        alertname: MpregScrapeFails
+        exp_alerts:
+          - exp_labels: {severity: warning, job: pods, instance: b}
+            exp_annotations:
+              summary: b cannot be scraped
+              description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
+      - {eval_time: 15m, alertname: MpregScrapeFails}
+
+  - name: a worker that keeps crashing, and three that crash once each
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 leak.py", slot="0"}', values: 0 1 2 3 4x5 2x10}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="1"}', values: 1x20}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="2"}', values: 1x20}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="3"}', values: 1x20}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: MpregWorkerCrashLoop}
+      - eval_time: 90s
+        alertname: MpregWorkerCrashLoop
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, instance: a, command: python3 leak.py}
+            exp_annotations:
+              summary: Worker python3 leak.py on a is in a crash loop
+              description: It has crashed 3 times in 10 minutes. "mpreg status" shows its last exit, and the node's log has its output.
+      - {eval_time: 5m, alertname: MpregWorkerCrashLoop}
+
+  - name: a node that keeps crashing, as two peers see it
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_member_recent_crashes{job="mpreg", instance="a", member="c"}', values: _ 1 2 3x5 stale}
+      - {series: 'mpreg_member_recent_crashes{job="mpreg", instance="b", member="c"}', values: _ 1 2x6 stale}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: MpregNodeCrashLoop}
+      - eval_time: 2m
+        alertname: MpregNodeCrashLoop
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, member: c}
+            exp_annotations:
+              summary: Node c is in a crash loop
+              description: It has crashed 3 times in 10 minutes. Its log, or that of its host, has the cause.
+      - {eval_time: 5m, alertname: MpregNodeCrashLoop}
+
+  - name: three restarts of a node without peers, and of one whose peers saw no crash
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_info{job="alone", instance="a", node_id="0"}', values: 1x1 stale}
+      - {series: 'mpreg_info{job="alone", instance="a", node_id="1"}', values: _x2 1x1 stale}
+      - {series: 'mpreg_info{job="alone", instance="a", node_id="2"}', values: _x4 1x1 stale}
+      - {series: 'mpreg_info{job="alone", instance="a", node_id="3"}', values: _x6 1x40}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="0"}', values: 1x1 stale}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="1"}', values: _x2 1x1 stale}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="2"}', values: _x4 1x1 stale}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="3"}', values: _x6 1x40}
+      - {series: 'mpreg_members{job="alone", instance="a", state="alive"}', values: 1x46}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="alive"}', values: 3x5 1 3x40}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: MpregNodeCrashLoop}
+      - eval_time: 4m
+        alertname: MpregNodeCrashLoop
+        exp_alerts:
+          - exp_labels: {severity: critical, job: alone, member: a}
+            exp_annotations:
+              summary: Node a is in a crash loop
+              description: It has crashed 3 times in 10 minutes. Its log, or that of its host, has the cause.
+      - {eval_time: 12m, alertname: MpregNodeCrashLoop}
+
+  - name: built-in functions that are denied, unknown, failing, slow or stuck
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="mpreg.requests", role="local", outcome="permission_denied"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="mpreg.requests", role="local", outcome="ok"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="mpreg.other", role="local", outcome="not_found"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echo", role="local", outcome="deadline_exceeded"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echos", role="local", outcome="deadline_exceeded"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="list_peers", role="local", outcome="deadline_exceeded"}', values: 0+30x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="mpreg.peers", role="local", le="0.01"}', values: 0+30x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="mpreg.peers", role="local", le="1"}', values: 0+30x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="mpreg.peers", role="local", le="+Inf"}', values: 0+30x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="mpreg.peers", role="local", le="0.01"}', values: 0x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="mpreg.peers", role="local", le="1"}', values: 0+30x60}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="mpreg.peers", role="local", le="+Inf"}', values: 0+30x60}
+      - {series: 'mpreg_ignoring_calls{job="mpreg", instance="a", function="mpreg.peers"}', values: 1x60}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS[1h])', eval_time: 30m, exp_samples: []}
+
+  - name: a short burst of errors every three minutes
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+100x40}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="unavailable"}', values: 0x5 300x5 600x5 900x5 1200x5 1500x10}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 30m, exp_samples: []}
+
+  - name: a function that fails about as often on every node, and one whose name begins like a built-in
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echo_all", role="local", outcome="ok"}', values: 0+80x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echo_all", role="local", outcome="failed"}', values: 0+20x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="echo_all", role="local", outcome="ok"}', values: 0+60x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="echo_all", role="local", outcome="failed"}', values: 0+40x60}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: MpregFunctionFailsOnOneNode}
+      - eval_time: 15m
+        alertname: MpregFunctionFails
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg, function: echo_all}
+            exp_annotations:
+              summary: 30% of the calls to echo_all end with an error
+              description: '"mpreg top" and the web UI show the recent errors.'

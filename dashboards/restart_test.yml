@@ -29,6 +29,11 @@ tests:
       - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="solo", kind="unroutable"}', values: 0x10 stale _ 0x2 50+50x4 250x49}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="solo", role="forwarded", outcome="ok"}', values: 50+50x10 stale _ 50 100 150x5 200+50x49}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="solo", role="local", outcome="not_found"}', values: 0x10 stale _ 0x2 50+50x4 250x49}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="1"}', values: 1x10 stale}
+      - {series: 'mpreg_info{job="mpreg", instance="a", node_id="2"}', values: _x13 1x57}
+      - {series: 'mpreg_member_recent_crashes{job="mpreg", instance="a", member="c"}', values: _x23 1x19 stale}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 w.py", slot="0"}', values: 0x10 stale _ 0x57}
+      - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 30326400x10 stale _ 30326400x57}
       # Node b
       - {series: 'up{job="mpreg", instance="b"}', values: 1x16 0x1 1x51}
       - {series: 'mpreg_ready{job="mpreg", instance="b"}', values: 1x15 0 stale _ 0x1 1x49}

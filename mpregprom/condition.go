@@ -2,7 +2,6 @@ package mpregprom
 
 import (
 	"maps"
-	"runtime/debug"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,12 +11,17 @@ import (
 
 // condition collects the metrics that are read from [mpreg.Status] at scrape time.
 type condition struct {
-	server  *mpreg.Server
-	calls   *calls             // bounds the function label
-	descs   []*prometheus.Desc // parallel to readings
-	info    *prometheus.Desc
-	version string
+	server *mpreg.Server
+	calls  *calls             // bounds the function label
+	descs  []*prometheus.Desc // parallel to readings
 }
+
+var (
+	infoDesc = prometheus.NewDesc("mpreg_info",
+		"Identity and version of the node. The value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
+	buildDesc = prometheus.NewDesc("mpreg_build_info",
+		"Version of the node's program. The value is always 1.", []string{"version"}, nil)
+)
 
 // reading defines one metric derived from [mpreg.Status].
 type reading struct {
@@ -38,7 +42,11 @@ const (
 
 var readings = []reading{
 	{gauge, "mpreg_ready", "", "1 if the node is ready for calls, as reported by /readyz, otherwise 0.",
-		func(s *mpreg.Status) values { return values{"": map[bool]float64{true: 1}[s.Ready]} }},
+		func(s *mpreg.Status) values { return values{"": flag(s.Ready)} }},
+	{gauge, "mpreg_memory_bytes", "", "Memory of the node's process, without its workers.",
+		func(s *mpreg.Status) values { return one(s.MemoryBytes) }},
+	{counter, "mpreg_cpu_seconds_total", "", "User and system time of the node's process, without its workers.",
+		func(s *mpreg.Status) values { return values{"": s.CPUSeconds} }},
 	{gauge, "mpreg_requests_in_flight", "", "Requests currently running.",
 		func(s *mpreg.Status) values { return one(s.InFlight) }},
 	{gauge, "mpreg_calls_queued", "", "Calls queued because their function's MaxConcurrent limit is reached.",
@@ -69,6 +77,8 @@ var readings = []reading{
 	}},
 	{gauge, "mpreg_certificate_expiry_timestamp_seconds", "certificate", "Unix time at which the node's certificate or a CA expires.",
 		func(s *mpreg.Status) values { return timestamps(s.Certificates) }},
+	{gauge, "mpreg_certificate_due_timestamp_seconds", "certificate", "Unix time from which the node's certificate or a CA should be renewed.",
+		func(s *mpreg.Status) values { return timestamps(s.CertificatesDue) }},
 	{gauge, "mpreg_links", "kind", "Open websocket connections, by kind of peer.", func(s *mpreg.Status) values {
 		l := s.LinkKinds
 		return each(map[string]int{"client": l.Clients, "json_client": l.JSONClients, "worker": l.Workers, "node": l.Nodes, "opening": l.Opening})
@@ -79,6 +89,13 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return pair("in", s.LinkBytes.In, "out", s.LinkBytes.Out) }},
 	{counter, "mpreg_gossip_bytes_total", "direction", "Bytes of membership gossip, included in mpreg_link_bytes_total.",
 		func(s *mpreg.Status) values { return pair("in", s.GossipBytes.In, "out", s.GossipBytes.Out) }},
+}
+
+func flag(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 func one[N int | int64](n N) values { return values{"": float64(n)} }
@@ -112,7 +129,7 @@ func refusals(counts map[string]int64) values {
 }
 
 func newCondition(s *mpreg.Server, c *calls) *condition {
-	condition := &condition{server: s, calls: c, version: version()}
+	condition := &condition{server: s, calls: c}
 	for i := range readings {
 		var labels []string
 		if r := &readings[i]; r.label != "" {
@@ -120,7 +137,6 @@ func newCondition(s *mpreg.Server, c *calls) *condition {
 		}
 		condition.descs = append(condition.descs, prometheus.NewDesc(readings[i].name, readings[i].help, labels, nil))
 	}
-	condition.info = prometheus.NewDesc("mpreg_info", "Identity and version of the node. The value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
 	return condition
 }
 
@@ -128,8 +144,10 @@ func (c *condition) describe(to chan<- *prometheus.Desc) {
 	for _, desc := range c.descs {
 		to <- desc
 	}
-	to <- c.info
-	to <- restartedDesc
+	to <- infoDesc
+	to <- buildDesc
+	describeMembers(to)
+	describeWorkers(to)
 }
 
 func (c *condition) collect(to chan<- prometheus.Metric) {
@@ -137,12 +155,14 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 	if s.NodeID == "" {
 		return // the default server has no status until it starts serving
 	}
-	to <- prometheus.MustNewConstMetric(c.info, gauge, 1, s.Node, s.NodeID, s.Cluster, c.version)
+	to <- prometheus.MustNewConstMetric(infoDesc, gauge, 1, s.Node, s.NodeID, s.Cluster, s.MpregVersion)
+	to <- prometheus.MustNewConstMetric(buildDesc, gauge, 1, s.Version)
 	var members []mpreg.Member
 	if s.Members.Suspect+s.Members.Dead > 0 { // the list is large: it has every node's functions
 		members = c.server.Members()
 	}
-	to <- prometheus.MustNewConstMetric(restartedDesc, gauge, float64(restarted(members)))
+	collectMembers(to, members)
+	collectWorkers(to, s.Workers)
 	for i := range readings {
 		r, v := &readings[i], readings[i].read(&s)
 		if r.label == "function" {
@@ -169,17 +189,4 @@ func (c *condition) bounded(v values) values {
 		sums[c.calls.named(name).name] += n
 	}
 	return sums
-}
-
-// version returns the version of mpreg that the process was built with.
-func version() string {
-	const module = "github.com/mpreg/mpreg"
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, m := range append(info.Deps, &info.Main) {
-			if m.Path == module && m.Version != "" {
-				return m.Version
-			}
-		}
-	}
-	return "(devel)"
 }

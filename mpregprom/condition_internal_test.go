@@ -1,6 +1,7 @@
 package mpregprom
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -17,7 +18,8 @@ func TestReadings(t *testing.T) {
 		Reconnects: 14, LinkBytes: mpreg.ByteCounts{In: 15, Out: 16}, GossipBytes: mpreg.ByteCounts{In: 17, Out: 18},
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
 		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29,
-		Certificates: map[string]time.Time{"node": time.Unix(30, 0), "ca": time.Unix(31, 0)},
+		Certificates:    map[string]time.Time{"node": time.Unix(30, 0), "ca": time.Unix(31, 0)},
+		CertificatesDue: map[string]time.Time{"node": time.Unix(32, 0)}, MemoryBytes: 33, CPUSeconds: 34.5,
 	}
 	got := make(map[string]values)
 	for _, r := range readings {
@@ -25,6 +27,8 @@ func TestReadings(t *testing.T) {
 	}
 	want := map[string]values{
 		"mpreg_ready":                {"": 1},
+		"mpreg_memory_bytes":         {"": 33},
+		"mpreg_cpu_seconds_total":    {"": 34.5},
 		"mpreg_requests_in_flight":   {"": 2},
 		"mpreg_calls_queued":         {"": 3},
 		"mpreg_refusals_total":       {"links": 4, "draining": 26, "in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "max_concurrent": 0},
@@ -44,6 +48,7 @@ func TestReadings(t *testing.T) {
 		"mpreg_members":              {"alive": 22, "suspect": 23, "dead": 24, "left": 25},
 
 		"mpreg_certificate_expiry_timestamp_seconds": {"node": 30, "ca": 31},
+		"mpreg_certificate_due_timestamp_seconds":    {"node": 32},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -69,6 +74,19 @@ func TestRestarted(t *testing.T) {
 		if got := restarted(test.members); got != test.want {
 			t.Errorf("%s: got %d, want %d", name, got, test.want)
 		}
+	}
+}
+
+func TestCrashes(t *testing.T) {
+	members := []mpreg.Member{{Name: "healthy"}, {Name: "web", RecentCrashes: 2}, {Name: "web", RecentCrashes: 1}}
+	if diff := cmp.Diff(values{"web": 2}, crashes(members)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+	for i := range 2 * maxMembers {
+		members = append(members, mpreg.Member{Name: strconv.Itoa(i), RecentCrashes: 1})
+	}
+	if got := crashes(members); len(got) != maxMembers || got["web"] != 2 {
+		t.Errorf("got %v, want %d members including the worst", got, maxMembers)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestCondition(t *testing.T) {
 		testkit.Pass(2 * time.Second)
 		var got []string
 		for _, line := range read(t, metrics[0], "") {
-			if !strings.Contains(line, "_bytes") && !strings.Contains(line, "_seconds") && !strings.HasPrefix(line, "call") && !strings.HasPrefix(line, "info") {
+			if !strings.Contains(line, "_bytes") && !strings.Contains(line, "_seconds") && !strings.HasPrefix(line, "call") && !strings.Contains(line, "info{") {
 				got = append(got, line)
 			}
 		}
@@ -70,8 +70,7 @@ func TestInfo(t *testing.T) {
 	if v := os.Getenv("MPREG_TEST_VERSION"); v != "" { // in test/integrations, mpreg is a dependency
 		version = v
 	}
-	want := []string{"info{blue a " + s.ID() + " " + version + "} 1"}
-	if diff := cmp.Diff(want, read(t, register(t, s), "info")); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
-	}
+	metrics := register(t, s)
+	expectLines(t, metrics, "info", "info{blue a "+s.ID()+" "+version+"} 1")
+	expectLines(t, metrics, "build_info", "build_info{"+s.Status().Version+"} 1")
 }
