@@ -3,9 +3,11 @@ package dashboards_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,12 +30,19 @@ type cluster struct {
 func newCluster(t *testing.T, opts ...mpreg.ServerOption) *cluster {
 	t.Helper()
 	c := new(cluster)
-	c.nodes = testkit.Trio(t, func(i int, s *mpreg.Server) {
+	cfg := mpreg.Config{TLSCA: testkit.NewCA(t).File} // a certificate to report, without the cost of TLS
+	for i := range c.nodes {
+		cfg.Name = fmt.Sprint("node-", i)
+		s := testkit.NewServer(t, cfg, opts...)
 		metrics := prometheus.NewRegistry()
 		testkit.Must(t, mpregprom.Register(metrics, s))
 		s.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{DisableCompression: true})) // slow with the race detector
 		c.register(t, i, s)
-	}, opts...)
+		testkit.Run(t, s)
+		c.nodes[i] = s
+		cfg.Peers = append(slices.Clone(cfg.Peers), s.URL())
+	}
+	testkit.Acquainted(t, c.nodes[:]...)
 	return c
 }
 

@@ -5,6 +5,7 @@ package dashboards_test
 import (
 	"encoding/json"
 	"flag"
+	"log"
 	"os"
 	"os/exec"
 	"regexp"
@@ -18,7 +19,13 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	if os.Getenv(workerVariable) == "" {
+		goleak.VerifyTestMain(m)
+	} else if err := work(); err != nil {
+		log.Fatal(err)
+	}
+}
 
 var plotted = flag.String("plot", "", "a file for a picture of the dashboard, before, while and after a function is slow at a node")
 
@@ -27,7 +34,13 @@ const chapter = 15 * time.Second
 
 // dashboard is what Grafana reads, as far as queries matter.
 type dashboard struct {
-	Panels []panel
+	Panels     []panel
+	Templating struct {
+		List []struct {
+			Name, Type string
+			Query      json.RawMessage
+		}
+	}
 }
 
 // panel is a part of the dashboard: a row, which has no queries, or a graph.
@@ -42,25 +55,51 @@ type panel struct {
 	Targets []struct{ Expr, LegendFormat string }
 }
 
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	testkit.Must(t, err)
+	return string(text)
+}
+
+func readDashboard(t *testing.T) (d dashboard) {
+	t.Helper()
+	testkit.Must(t, json.Unmarshal([]byte(readFile(t, "mpreg.json")), &d))
+	return d
+}
+
 // readPanels returns the panels of the dashboard that have queries.
 func readPanels(t *testing.T) []panel {
 	t.Helper()
-	text, err := os.ReadFile("mpreg.json")
-	testkit.Must(t, err)
-	var d dashboard
-	testkit.Must(t, json.Unmarshal(text, &d))
-	return slices.DeleteFunc(d.Panels, func(p panel) bool { return len(p.Targets) == 0 })
+	return slices.DeleteFunc(readDashboard(t).Panels, func(p panel) bool { return len(p.Targets) == 0 })
+}
+
+// readQueries returns the queries of the panels, and those of the variables that depend on the job.
+func readQueries(t *testing.T) (queries []string) {
+	t.Helper()
+	d := readDashboard(t)
+	for _, panel := range d.Panels {
+		for _, target := range panel.Targets {
+			queries = append(queries, target.Expr)
+		}
+	}
+	for _, variable := range d.Templating.List {
+		if variable.Type == "query" && variable.Name != "job" {
+			var q struct{ Query string }
+			testkit.Must(t, json.Unmarshal(variable.Query, &q))
+			queries = append(queries, q.Query)
+		}
+	}
+	return queries
 }
 
 // filled puts values in the place of Grafana's variables.
-var filled = strings.NewReplacer("$instance", ".*", "$function", ".*", "$__rate_interval", "5s")
+var filled = strings.NewReplacer("$job", "mpreg", "$instance", ".*", "$function", ".*", "$__rate_interval", "5s")
 
 // readRules returns the rules, in which a second takes the place of a minute.
 func readRules(t *testing.T) string {
 	t.Helper()
-	text, err := os.ReadFile("alerts.yml")
-	testkit.Must(t, err)
-	return regexp.MustCompile(`\b(\d+)m\b`).ReplaceAllString(string(text), "${1}s")
+	return regexp.MustCompile(`\b(\d+)m\b`).ReplaceAllString(readFile(t, "alerts.yml"), "${1}s")
 }
 
 // TestDashboard: each query of the dashboard has data while a cluster is under load. When a
@@ -69,14 +108,26 @@ func TestDashboard(t *testing.T) {
 	tool(t, "prometheus")
 	c := newCluster(t)
 	p := runPrometheus(t, readRules(t), c.nodes[:])
-	c.load(t)
 	panels := readPanels(t)
+	errorRate := panels[slices.IndexFunc(panels, func(p panel) bool { return p.Title == "Error rate" })].Targets[0].Expr
+	expectZero := func(what, query string) {
+		t.Helper()
+		var lines []series
+		testkit.Eventually(t, what+" has data", func() bool { lines = p.query(t, filled.Replace(query)); return len(lines) > 0 })
+		if len(lines) != 1 || lines[0].Value[1] != "0" {
+			t.Errorf("%s is %v, want 0", what, lines)
+		}
+	}
+	expectZero("the error rate of an idle cluster", errorRate)
+	c.supervise(t)
+	c.load(t)
 	for _, panel := range panels {
 		for _, target := range panel.Targets {
 			query := filled.Replace(target.Expr)
 			testkit.Eventually(t, panel.Title+" has data: "+query, func() bool { return len(p.query(t, query)) > 0 })
 		}
 	}
+	expectZero("the error rate of a healthy function", strings.ReplaceAll(errorRate, "$function", "work"))
 	start := time.Now()
 	story := func() { // a picture shows what was before and after
 		if *plotted != "" {
@@ -131,12 +182,8 @@ func TestPromtool(t *testing.T) {
 // TestAlertsAreTested: each alert fires in a test and is documented. The test of a rolling restart
 // covers all alerts at once, but proves nothing about one whose metrics it lacks.
 func TestAlertsAreTested(t *testing.T) {
-	read := func(name string) string {
-		text, err := os.ReadFile(name)
-		testkit.Must(t, err)
-		return string(text)
-	}
-	rules, faults, restart, docs := read("alerts.yml"), read("alerts_test.yml"), read("restart_test.yml"), read("../docs/operations/monitoring.md")
+	rules, faults, restart := readFile(t, "alerts.yml"), readFile(t, "alerts_test.yml"), readFile(t, "restart_test.yml")
+	docs := readFile(t, "../docs/operations/monitoring.md")
 	for _, name := range regexp.MustCompile(`- alert: (\w+)`).FindAllStringSubmatch(rules, -1) {
 		if !regexp.MustCompile(`alertname: ` + name[1] + `\n\s+exp_alerts:\n\s+- `).MatchString(faults) {
 			t.Errorf("no test has %s fire", name[1])

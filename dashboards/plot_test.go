@@ -158,6 +158,9 @@ func amount(v float64, unit string) string {
 	if unit == "percentunit" {
 		return fmt.Sprintf("%.3g%%", 100*v)
 	}
+	if unit == "dtdurations" {
+		return fmt.Sprintf("%.2g h", v/time.Hour.Seconds())
+	}
 	if suffix == "" && v < 1000 {
 		return fmt.Sprintf("%.3g", v) // a number of things
 	}
