@@ -50,7 +50,7 @@ func TestCondition(t *testing.T) {
 		}
 		want := []string{
 			"ignoring_calls{a} 1", "ignoring_calls{other} 2", "links{client} 1", "links{node} 1",
-			"lost_providers{a died} 1", "lost_providers{other died} 2", "members{alive} 2", "members{dead} 1",
+			"lost_providers{a died} 1", "lost_providers{other died} 2", "member_recent_crashes{node-2} 1", "members{alive} 2", "members{dead} 1",
 			"ready 1", "requests_in_flight 3", "retry_budget 100", "running_calls{a} 1", "running_calls{other} 2",
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
@@ -73,4 +73,23 @@ func TestInfo(t *testing.T) {
 	metrics := register(t, s)
 	expectLines(t, metrics, "info", "info{blue a "+s.ID()+" "+version+"} 1")
 	expectLines(t, metrics, "build_info", "build_info{"+s.Status().Version+"} 1")
+}
+
+// TestCrashingNode checks that the crashes of a node add up in one series, though its default name changes.
+func TestCrashingNode(t *testing.T) {
+	host, err := os.Hostname()
+	testkit.Must(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 3, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Name = "" }))
+		metrics := register(t, c.Node(0).Server())
+		for range 3 {
+			c.Node(2).Kill()
+			c.WaitConverged()
+			c.Node(2).Restart()
+			c.WaitConverged()
+		}
+		expectLines(t, metrics, "member_recent_crashes", "member_recent_crashes{"+host+"} 3")
+		testkit.Pass(11 * time.Minute)
+		expectLines(t, metrics, "member_recent_crashes")
+	})
 }
