@@ -488,7 +488,7 @@ tests:
     input_series:
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="mpreg.requests", role="local", outcome="permission_denied"}', values: 0+30x60}
       - {series: 'mpreg_calls_total{job="mpreg", instance="b", function="mpreg.requests", role="local", outcome="ok"}', values: 0+30x60}
-      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="mpreg.other", role="local", outcome="not_found"}', values: 0+30x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="mpreg.describe", role="local", outcome="not_found"}', values: 0+30x60}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echo", role="local", outcome="deadline_exceeded"}', values: 0+30x60}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="echos", role="local", outcome="deadline_exceeded"}', values: 0+30x60}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="list_peers", role="local", outcome="deadline_exceeded"}', values: 0+30x60}

@@ -89,7 +89,7 @@ func record(t *testing.T) *recording {
 	}))
 	var callers sync.WaitGroup
 	t.Cleanup(callers.Wait)
-	for _, function := range []string{"work", "work", "mpreg.activity", "mpreg.drain", "mpreg.future"} { // the last two fail
+	for _, function := range []string{"work", "work", "mpreg.activity", "mpreg.drain"} { // the last one fails
 		client := r.cluster.Client()
 		callers.Go(func() { keepCalling(t.Context(), client, function) })
 	}

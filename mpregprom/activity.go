@@ -7,7 +7,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/registry"
 )
 
 var (
@@ -89,9 +88,6 @@ func (c *activity) read() (known []*mpreg.Activity, unknownErrors errorCounts) {
 	c.unknown = make(map[string]errorCounts)
 	for i := range list {
 		a := &list[i]
-		if registry.IsReserved(a.Name) { // a newer client may ask for a built-in function that this node lacks
-			continue
-		}
 		if a.Name == "" && a.Unroutable > 0 { // unknown names beyond the node's limit
 			rest := *a
 			rest.Errors, rest.Unroutable = a.Errors-a.Unroutable, 0

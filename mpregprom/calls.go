@@ -3,6 +3,7 @@ package mpregprom
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -10,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/registry"
 )
 
 // role is the part that a node plays in a call.
@@ -30,22 +30,23 @@ func (r role) String() string { return [...]string{"local", "forwarded", "remote
 const (
 	other   = "other"   // names beyond the limit
 	unknown = "unknown" // functions that never ran, such as misspelled ones
-
-	// otherBuiltin replaces both for reserved names, so that queries can leave all of those out.
-	otherBuiltin = "mpreg.other"
 )
 
-// Limits on the values of labels.
-const (
-	maxCodes    = 20 // application codes
-	maxBuiltins = 32 // more than there are
-)
+// maxCodes limits the application codes that get their own outcome label.
+const maxCodes = 20
+
+// builtinNames are the functions that every node has. They always have their own label, even if the first call
+// is denied or the limit is reached, so that queries can leave them out.
+var builtinNames = []string{
+	"echo", "echos", "list_peers", "mpreg.activity", "mpreg.describe", "mpreg.drain", "mpreg.explain",
+	"mpreg.functions", "mpreg.peers", "mpreg.providers", "mpreg.requests", "mpreg.status",
+}
 
 // calls counts the commands that a node runs or forwards. It is safe for concurrent use.
 type calls struct {
 	node      string // the node's ID
 	functions first[string, *function]
-	builtins  first[string, *function]
+	builtins  map[string]*function // never modified
 	unknown   *function
 	codes     first[mpreg.Code, string] // application codes
 
@@ -100,10 +101,14 @@ func callDesc(name, help string) *prometheus.Desc {
 }
 
 func newCalls(node string, most int) *calls {
+	builtins := make(map[string]*function)
+	for _, name := range builtinNames {
+		builtins[name] = &function{name: name}
+	}
 	return &calls{
 		node:      node,
 		functions: first[string, *function]{most: most, other: &function{name: other}},
-		builtins:  first[string, *function]{most: maxBuiltins, other: &function{name: otherBuiltin}},
+		builtins:  builtins,
 		unknown:   &function{name: unknown},
 		codes:     first[mpreg.Code, string]{most: maxCodes, other: other},
 		failed:    prometheus.NewCounterVec(prometheus.CounterOpts{Name: endedName, Help: endedHelp}, endedLabels),
@@ -119,8 +124,8 @@ func (c *calls) describe(to chan<- *prometheus.Desc) {
 
 func (c *calls) collect(to chan<- prometheus.Metric) {
 	c.failed.Collect(to)
-	catchAll := []*function{c.functions.other, c.builtins.other, c.unknown}
-	for _, f := range slices.Concat(c.functions.all(), c.builtins.all(), catchAll) {
+	all := append(c.functions.all(), c.functions.other, c.unknown)
+	for _, f := range slices.AppendSeq(all, maps.Values(c.builtins)) {
 		for r := range roles {
 			s := f.roles[r].Load()
 			if s == nil {
@@ -177,31 +182,20 @@ func (c *calls) role(e *mpreg.Event) role {
 }
 
 // function returns the metrics for the function of an event. A function gets its own label once
-// it is known to exist.
+// one of its calls has run, was routed to this node, or was rejected by its provider.
 func (c *calls) function(e *mpreg.Event) *function {
 	if f, found := c.functions.known()[e.Function]; found {
 		return f
 	}
-	if f, found := c.builtins.known()[e.Function]; found {
+	if f, found := c.builtins[e.Function]; found {
 		return f
 	}
-	switch {
-	case c.exists(e):
-		return c.named(e.Function)
-	case registry.IsReserved(e.Function):
-		return c.builtins.other
-	default:
-		return c.unknown
+	if failure, ok := errors.AsType[*mpreg.Error](e.Err); ok && failure.Executed == mpreg.ExecutedNo && e.NodeID != c.node {
+		if e.NodeID == "" || failure.Code != mpreg.ResourceExhausted && failure.Code != mpreg.InvalidArgument {
+			return c.unknown
+		}
 	}
-}
-
-// exists reports whether the call of an event has run, was routed to this node, or was rejected by its provider.
-func (c *calls) exists(e *mpreg.Event) bool {
-	failure, ok := errors.AsType[*mpreg.Error](e.Err)
-	if !ok || failure.Executed != mpreg.ExecutedNo || e.NodeID == c.node {
-		return true
-	}
-	return e.NodeID != "" && (failure.Code == mpreg.ResourceExhausted || failure.Code == mpreg.InvalidArgument)
+	return c.named(e.Function)
 }
 
 // named returns the metrics for a function that exists.
@@ -211,14 +205,8 @@ func (c *calls) named(name string) *function {
 		return c.functions.other
 	case unknown:
 		return c.unknown
-	case otherBuiltin:
-		return c.builtins.other
 	}
-	fresh := func() *function { return &function{name: name} }
-	if registry.IsReserved(name) {
-		return c.builtins.get(name, fresh)
-	}
-	return c.functions.get(name, fresh)
+	return c.functions.get(name, func() *function { return &function{name: name} })
 }
 
 // outcome returns the label for an error.

@@ -118,7 +118,8 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// TestBuiltins checks that reserved names never share a label with the application's functions, or use one up.
+// TestBuiltins checks that built-in functions never share a label with the application's functions, or use one up.
+// A name that only looks like theirs is unknown.
 func TestBuiltins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var metrics *prometheus.Registry
@@ -127,15 +128,15 @@ func TestBuiltins(t *testing.T) {
 			return s.Register("a", func(int) {})
 		}))
 		client := c.Client()
-		for _, name := range []string{"echo", "a", "echos", "mpreg.future", "mpreg.other"} {
+		for _, name := range []string{"echo", "a", "echos", "mpreg.future"} {
 			_, _ = client.Call(t.Context(), name, 1)
 			synctest.Wait()
 		}
 		_, _ = client.With(mpreg.At("nowhere")).Call(t.Context(), "mpreg.status")
 		synctest.Wait()
 		expectLines(t, metrics, "calls_total", "calls_total{a ok local} 1", "calls_total{echo ok local} 1",
-			"calls_total{echos ok local} 1", "calls_total{mpreg.other not_found local} 3")
-		expectLines(t, metrics, "call_errors_total")
+			"calls_total{echos ok local} 1", "calls_total{mpreg.status not_found local} 1", "calls_total{unknown not_found local} 1")
+		expectLines(t, metrics, "call_errors_total", "call_errors_total{unknown unroutable} 1")
 	})
 }
 
