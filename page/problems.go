@@ -1,12 +1,8 @@
 package page
 
 import (
-	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"time"
 
@@ -16,15 +12,10 @@ import (
 
 // The limits of POST /page/problems.
 const (
-	maxSampleBytes   = 16 << 20 // before and after decompression
-	maxSampleObjects = 200_000  // an empty one takes 3 bytes to send, and hundreds to hold
-	maxSampleNodes   = 2000
-	maxProblems      = 200
-	maxDiagnoses     = 4 // at once; further requests fail, and the UI sends its next sample
-	transferTimeout  = 10 * time.Second
+	maxProblems     = 200
+	maxDiagnoses    = 4 // at once; further requests fail, and the UI sends its next sample
+	transferTimeout = 10 * time.Second
 )
-
-var errTooLarge = errors.New("the cluster is too large for the problem list; use mpreg top")
 
 // A diagnoser serves POST /page/problems. The UI sends what it has read from the nodes, and gets the problems in it.
 // The node makes no call and keeps nothing, so the response holds only what the caller's token could read.
@@ -53,40 +44,18 @@ func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// A slow caller must not keep its slot. An application's middleware may not support deadlines.
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(transferTimeout))
-	sample, err := readSample(w, r)
+	sample, err := readSample(http.MaxBytesReader(w, r.Body, maxSampleBytes))
 	if err != nil {
 		reject(w, err)
 		return
 	}
 	sample.Time = time.Now() // the sample's times are those of nodes, and a browser's clock may be far off
 	problems := diagnosis.Diagnose(sample)
+	listed := append([]*diagnosis.Problem{}, problems[:min(len(problems), maxProblems)]...) // never null
 	_ = control.SetWriteDeadline(time.Now().Add(transferTimeout))
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_ = json.NewEncoder(w).Encode(append([]*diagnosis.Problem{}, problems[:min(len(problems), maxProblems)]...)) // fails if the caller is gone
-}
-
-// readSample decodes a body of JSON, compressed with gzip.
-func readSample(w http.ResponseWriter, r *http.Request) (*diagnosis.Sample, error) {
-	body, err := gzip.NewReader(http.MaxBytesReader(w, r.Body, maxSampleBytes))
-	if err != nil {
-		return nil, fmt.Errorf("invalid sample: %w", err)
-	}
-	text, err := io.ReadAll(io.LimitReader(body, maxSampleBytes+1))
-	if err != nil {
-		return nil, fmt.Errorf("invalid sample: %w", err)
-	}
-	if len(text) > maxSampleBytes || bytes.Count(text, []byte("{")) > maxSampleObjects {
-		return nil, errTooLarge
-	}
-	var sample diagnosis.Sample
-	if err := json.Unmarshal(text, &sample); err != nil {
-		return nil, fmt.Errorf("invalid sample: %w", err)
-	}
-	if len(sample.Nodes) > maxSampleNodes {
-		return nil, errTooLarge
-	}
-	return &sample, nil
+	_ = json.NewEncoder(w).Encode(listed) // fails if the caller is gone
 }
 
 func reject(w http.ResponseWriter, err error) {

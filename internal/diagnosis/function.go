@@ -79,7 +79,7 @@ type function struct {
 func FunctionLabel(name string) string { return cmp.Or(name, "(other)") }
 
 func (f *function) shard(locs []string) *shard {
-	key := Key(f.name, locs)
+	key := Key("", locs)
 	if f.byLocs[key] == nil {
 		f.byLocs[key] = &shard{locs: locs}
 		f.shards = append(f.shards, f.byLocs[key])

@@ -144,31 +144,11 @@ func (f *function) problem(found *finding) *Problem {
 func (f *function) key(kind Kind) string { return string(kind) + ": " + f.name }
 
 func (f *function) latestMessage(found *finding) string {
-	at := atAny(found.shards)
+	shards := newShardSet(found.shards)
 	for _, e := range f.errors {
-		if found.quotes(e) && at(e.Locs) {
+		if found.quotes(e) && shards.matches(e.Locs) {
 			return e.Message
 		}
 	}
 	return ""
-}
-
-// atAny returns a test of whether the locs of an error or a registration may be those of one of the shards. No
-// shards mean the whole function.
-func atAny(shards []*shard) func(locs []string) bool {
-	anywhere := len(shards) == 0
-	byFirstLoc := make(map[string][]*shard)
-	for _, s := range shards {
-		if len(s.locs) == 0 {
-			anywhere = true
-		} else {
-			byFirstLoc[s.locs[0]] = append(byFirstLoc[s.locs[0]], s)
-		}
-	}
-	return func(locs []string) bool {
-		within := func(s *shard) bool {
-			return !slices.ContainsFunc(s.locs, func(loc string) bool { return !slices.Contains(locs, loc) })
-		}
-		return anywhere || slices.ContainsFunc(locs, func(loc string) bool { return slices.ContainsFunc(byFirstLoc[loc], within) })
-	}
 }

@@ -109,13 +109,13 @@ func (f *function) failing() *Problem {
 	const dilution = 4
 	nodes := f.nodesWhere(func(x *Figures) bool { return x.failedShare() > worstNode/dilution })
 	shards := f.affectedShards(func(x *Figures) bool { return x.failedShare() > worstShard/dilution })
-	names := nodeNames(nodes)
+	names := setOf(nodeNames(nodes))
 	return f.problem(&finding{
 		kind: Failing, predicate: "fails", shards: shards, nodes: nodes, critical: worst >= CriticalErrorShare,
 		detail: sentences(failedThere(max(worstNode, worstShard), len(nodes) > 1 || len(shards) > 1), callersSee(all), f.ownSignature(nodes)),
 		quotes: func(e *RecentError) bool {
 			other := e.isTimeout() || e.Code == mpreg.NotFound || all.Rejected > 0 && e.isRejection()
-			return !other && (len(names) == 0 || slices.Contains(names, e.Node))
+			return !other && (len(names) == 0 || names[e.Node])
 		},
 	})
 }

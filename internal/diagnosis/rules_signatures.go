@@ -52,11 +52,11 @@ func isInvalidArgument(e *RecentError) bool { return e.Code == mpreg.InvalidArgu
 // rejecting returns the signatures that reject calls, sorted. Errors name their nodes. If the caller may not read
 // them, it goes by the shards that reject calls, or else by the providers on which no call succeeds.
 func (f *function) rejecting(all map[string][]provider, shards []*shard) []string {
-	atShard := atAny(shards)
-	rejectedOn := f.invalidArgumentsByNode(atShard)
+	affected := newShardSet(shards)
+	rejectedOn := f.invalidArgumentsByNode(affected)
 	rejects := func(p provider) bool {
 		switch {
-		case !atShard(p.Locs) && !atShard(p.node.Member.Resources):
+		case !affected.matches(p.Locs) && !affected.matches(p.node.Member.Resources):
 			return false
 		case len(f.errors) > 0:
 			return rejectedOn[p.node.Member.Name]
@@ -70,9 +70,9 @@ func (f *function) rejecting(all map[string][]provider, shards []*shard) []strin
 
 // invalidArgumentsByNode returns the names of the nodes that have rejected arguments at about the time of the last
 // such error. Earlier mistakes say nothing about the current ones.
-func (f *function) invalidArgumentsByNode(atShard func([]string) bool) map[string]bool {
+func (f *function) invalidArgumentsByNode(shards *shardSet) map[string]bool {
 	const sameIncident = 10 * time.Second
-	errors := filter(f.errors, func(e *RecentError) bool { return isInvalidArgument(e) && atShard(e.Locs) })
+	errors := filter(f.errors, func(e *RecentError) bool { return isInvalidArgument(e) && shards.matches(e.Locs) })
 	nodes := make(map[string]bool)
 	for _, e := range errors {
 		if errors[0].Time.Sub(e.Time) < sameIncident {
@@ -88,8 +88,9 @@ func (f *function) ownSignature(nodes []*Node) string {
 	if len(all) < 2 {
 		return ""
 	}
+	wanted := setOf(nodes)
 	for _, signature := range slices.Sorted(maps.Keys(all)) {
-		if maps.Equal(setOf(nodesOf(all[signature])), setOf(nodes)) {
+		if maps.Equal(setOf(nodesOf(all[signature])), wanted) {
 			return "Its signature differs: " + describeSignatures(all, []string{signature})
 		}
 	}

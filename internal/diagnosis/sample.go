@@ -8,13 +8,13 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// A Sample is what the nodes of a cluster report at one time. The web UI sends it as JSON.
+// A Sample is what the nodes of a cluster report at one time. The web UI sends its nodes as JSON.
 type Sample struct {
-	Time  time.Time `json:"-"`
-	Nodes []Node    `json:"nodes"`
+	Time  time.Time
+	Nodes []Node
 
 	// Partial is set if Nodes lacks some members of the cluster.
-	Partial bool `json:"-"`
+	Partial bool
 }
 
 // A Node is a member of the cluster and its responses. Those that it did not give are zero.
