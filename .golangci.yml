@@ -173,6 +173,7 @@ linters:
           list-mode: lax
           files: ["${config-path}/cmd/**", "${config-path}/examples/**", "${config-path}/mpreggrpc/example/**"]
           allow: # the command line shares its rules with the web UI and the node
+            - github.com/mpreg/mpreg/internal/buildinfo
             - github.com/mpreg/mpreg/internal/diagnosis
             - github.com/mpreg/mpreg/internal/health
           deny:

@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/buildinfo"
 )
 
 func TestVersion(t *testing.T) {
@@ -25,7 +27,7 @@ func TestVersion(t *testing.T) {
 		}, "mpreg (devel) commit c0ffee (modified) " + platform},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if got := versionLine(&test.info); got != test.want {
+			if got := versionLine(buildinfo.Parse(&test.info)); got != test.want {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})

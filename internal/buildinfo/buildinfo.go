@@ -16,8 +16,9 @@ const (
 
 // Build describes a program.
 type Build struct {
-	Version  string // of the main module; or else its commit; or else "(devel)"
-	Library  string // the same for mpreg
+	Module   string // the version of the main module, or else "(devel)"
+	Version  string // the same, but the commit is preferred to "(devel)"
+	Library  string // like Version, for mpreg
 	Commit   string // of the main module; empty if unknown
 	Modified bool   // the work tree differed from Commit
 }
@@ -33,7 +34,7 @@ var Current = sync.OnceValue(func() Build {
 
 // Parse returns the build that info describes.
 func Parse(info *debug.BuildInfo) Build {
-	b := Build{Version: versionOf(&info.Main), Library: unknown}
+	b := Build{Module: versionOf(&info.Main), Library: unknown}
 	for _, s := range info.Settings {
 		switch s.Key {
 		case "vcs.revision":
@@ -42,6 +43,7 @@ func Parse(info *debug.BuildInfo) Build {
 			b.Modified = s.Value == "true"
 		}
 	}
+	b.Version = b.Module
 	if b.Version == unknown && b.Commit != "" {
 		b.Version = b.Commit[:min(len(b.Commit), shortCommit)]
 		if b.Modified {

@@ -15,18 +15,18 @@ func TestParse(t *testing.T) {
 		info debug.BuildInfo
 		want buildinfo.Build
 	}{
-		"unknown": {debug.BuildInfo{}, buildinfo.Build{Version: "(devel)", Library: "(devel)"}},
+		"unknown": {debug.BuildInfo{}, buildinfo.Build{Module: "(devel)", Version: "(devel)", Library: "(devel)"}},
 		"the command": {
 			debug.BuildInfo{Main: debug.Module{Path: mpreg, Version: "v0.3.0"}},
-			buildinfo.Build{Version: "v0.3.0", Library: "v0.3.0"},
+			buildinfo.Build{Module: "v0.3.0", Version: "v0.3.0", Library: "v0.3.0"},
 		},
 		"an application": {
 			debug.BuildInfo{Main: debug.Module{Path: "example.com/app", Version: "v2.1.0"}, Deps: library, Settings: edited[:1]},
-			buildinfo.Build{Version: "v2.1.0", Library: "v0.3.0", Commit: commit},
+			buildinfo.Build{Module: "v2.1.0", Version: "v2.1.0", Library: "v0.3.0", Commit: commit},
 		},
 		"only a commit": {
 			debug.BuildInfo{Main: debug.Module{Path: "example.com/app", Version: "(devel)"}, Deps: library, Settings: edited},
-			buildinfo.Build{Version: "0123456789ab+dirty", Library: "v0.3.0", Commit: commit, Modified: true},
+			buildinfo.Build{Module: "(devel)", Version: "0123456789ab+dirty", Library: "v0.3.0", Commit: commit, Modified: true},
 		},
 	} {
 		if got := buildinfo.Parse(&test.info); got != test.want {
