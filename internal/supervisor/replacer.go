@@ -148,7 +148,6 @@ func (r *replacer) watchStuck(ctx context.Context, slots func() []*slot) {
 			}
 			if err := r.replaceIfStuck(ctx, s, age); err != nil {
 				failedAt[s.spec] = time.Now()
-				r.node.Log.Warn("stuck worker process was not replaced", "err", err)
 			}
 		}
 	}
@@ -174,6 +173,9 @@ func (r *replacer) replaceIfStuck(ctx context.Context, s *slot, age time.Duratio
 	ctx, stop := context.WithTimeout(ctx, stuckStartLimit)
 	defer stop()
 	result := s.requestReplacement(ctx, c.started)
+	if result.err != nil {
+		r.node.Log.Warn("stuck worker process was not replaced", "worker", c.name, "pid", c.pid, "err", result.err)
+	}
 	r.awaitExit(ctx, result.old)
 	return result.err
 }
