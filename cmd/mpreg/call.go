@@ -19,7 +19,8 @@ import (
 
 type callCommand struct {
 	callFlags
-	Stream bool `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
+	Each   []string `sep:"none" placeholder:"L" help:"Call the function once per shard, and print the list of results. 'shard=*' means all locs that start with shard=. Repeatable."`
+	Stream bool     `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
 	inputFlags
 	target
 	Fun  string   `arg:"" help:"Function name."`
@@ -40,6 +41,7 @@ func (*callCommand) Help() string {
 
   mpreg call add 1 -2
   mpreg call train '[0.5, 1]' --kw lr=0.1 --loc gpu
+  mpreg call search tea --each 'shard=*'
   mpreg call echo '"12"'    # the string, not the number
   mpreg call echo -- --help
 
@@ -57,6 +59,9 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	defer client.Close()
+	if len(c.Each) > 0 {
+		return c.fanOut(ctx, client, args, std)
+	}
 	input, err := c.openInput(std)
 	if err != nil {
 		return usageError{err}
@@ -95,6 +100,33 @@ func (c *callCommand) call(ctx context.Context, client *mpreg.Client, args []any
 			}
 		}
 		return nil
+	}
+	return c.patiently(ctx, client, func(ctx context.Context) error { return c.checkingWords(ctx, args, attempt) })
+}
+
+// fanOut calls the function once per shard, prints the list of results, and warns of missing shards.
+func (c *callCommand) fanOut(ctx context.Context, client *mpreg.Client, args []any, std stdio) error {
+	switch {
+	case c.Stream || c.Input != nil || c.Items != nil:
+		return usageError{errors.New("--each cannot be combined with --stream, --input or --items")}
+	case slices.Contains(c.Each, ""):
+		return usageError{errors.New("--each must not be empty; name a loc, or a prefix such as 'shard=*'")}
+	}
+	request := mpreg.NewRequest()
+	command := request.Add(c.Fun, args...).AtEach(c.Each...)
+	attempt := func(ctx context.Context) error {
+		response, err := client.Do(ctx, request)
+		if err != nil {
+			return c.failed(err, false)
+		}
+		for _, out := range response.LeftOut {
+			c.warn(std.err, "incomplete result: "+out.Err.Error())
+		}
+		results, err := mpreg.Get[mpreg.Value](response, command)
+		if err != nil {
+			return c.failed(err, false)
+		}
+		return c.printValue(std.out, results)
 	}
 	return c.patiently(ctx, client, func(ctx context.Context) error { return c.checkingWords(ctx, args, attempt) })
 }

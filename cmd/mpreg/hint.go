@@ -60,6 +60,9 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		if flags := f.keywordFlags(e); flags != "" {
 			return "pass keyword arguments as flags: " + flags
 		}
+		if match := unquotedString.FindStringSubmatch(e.Message); match != nil && !f.graph {
+			return fmt.Sprintf(`to send %s as a string, quote it as JSON: '"%[1]s"'`, match[1])
+		}
 		if !isReference {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
 		}
@@ -101,6 +104,9 @@ func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 	}
 	return "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"
 }
+
+// unquotedString matches the error for a whole argument that reads as JSON although a string was meant.
+var unquotedString = regexp.MustCompile(`: value is (?:the number )?([-+.\deE]+|true|false), and must be a string$`)
 
 // keywordArgument matches an argument that was probably meant for --kw.
 var keywordArgument = regexp.MustCompile(`^[\pL_][\pL\d_-]*=`)

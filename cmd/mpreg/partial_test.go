@@ -14,8 +14,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // fanOutFunctions registers "size", which works at one shard and fails at another, and "zeros".
@@ -53,6 +55,57 @@ func TestRunFanOut(t *testing.T) {
 		!strings.HasPrefix(lines[0], `mpreg: incomplete result: not_found: no node provides function "size" with a loc matching "spare=*"`) ||
 		!strings.HasPrefix(lines[1], `mpreg: optional command failed, using its fallback: failed: disk error (command "n[shard=b]"`) {
 		t.Errorf("got %+v", got)
+	}
+}
+
+func TestCallEach(t *testing.T) {
+	url := startNode(t, func(register func(string, any, ...string)) {
+		register("tag", func(ctx context.Context, word string) string {
+			return word + "@" + mpreg.InfoFromContext(ctx).Shard
+		}, "shard=a", "shard=b")
+	})
+	for _, test := range []struct {
+		args     string
+		status   int
+		out, err string
+	}{
+		{"x --each shard=*", exitOK, `["x@shard=a","x@shard=b"]`, ""},
+		{"x --each shard=b --each shard=a", exitOK, `["x@shard=b","x@shard=a"]`, ""},
+		{"x --each shard=* --stream", exitUsage, "", "--each cannot be combined with --stream"},
+		{"x --each=", exitUsage, "", "--each must not be empty"},
+		{"x --at shard=*", exitNotExecuted, "", "use AtEach (at_each, --each or ?each=)"},
+		{"90210", exitNotExecuted, "", `to send 90210 as a string, quote it as JSON: '"90210"'`},
+		{"true", exitNotExecuted, "", `'"true"'`},
+	} {
+		got := execute(t.Context(), "", append([]string{"call", "--url", url, "tag"}, strings.Fields(test.args)...)...)
+		if got.status != test.status || strings.Join(strings.Fields(got.out), "") != test.out ||
+			!strings.Contains(got.err, test.err) || test.err == "" && got.err != "" {
+			t.Errorf("%s: got %+v, want %+v", test.args, got, test)
+		}
+	}
+}
+
+// TestEachReportsLostShard checks that neither --each nor ?each= passes a partial answer off as a whole one.
+func TestEachReportsLostShard(t *testing.T) {
+	url := startNode(t, fanOutFunctions)
+	w := testkit.DialWorker(t, url, websocket.Dialer{})
+	w.Register(`{"fun":"size","locs":["shard=a2"]}`)
+	w.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+
+	got := execute(t.Context(), "", "call", "size", "--each", "shard=a*", "--url", url, "-o", "json")
+	if got.status != exitOK || got.out != "[7]\n" || !strings.Contains(got.err, "incomplete result") || !strings.Contains(got.err, "shard=a2") {
+		t.Errorf("got %+v", got)
+	}
+
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+url[len("ws"):]+"/call/size?each=shard=a*", nil)
+	testkit.Must(t, err)
+	request.Close = true
+	response, err := http.DefaultClient.Do(request)
+	testkit.Must(t, err)
+	defer response.Body.Close()
+	const want = `{"count":1,"commands":{"size":["shard=a2"]}}`
+	if header := response.Header.Get("Mpreg-Left-Out"); response.StatusCode != http.StatusOK || header != want {
+		t.Errorf("got status %d and the header %s, want %s", response.StatusCode, header, want)
 	}
 }
 

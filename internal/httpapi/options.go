@@ -69,6 +69,8 @@ func (c *httpCall) applyParameter(request *wire.Request, name string, values []s
 	switch name {
 	case "at", "prefer":
 		return addLocs(request, name, values)
+	case "each":
+		return c.addShards(request, values)
 	case "key", "envelope":
 		if len(values) > 1 {
 			return invalidRequest("query parameter %s is repeated: it takes one value", name)
@@ -87,7 +89,7 @@ func (c *httpCall) applyParameter(request *wire.Request, name string, values []s
 		}
 	default:
 		return invalidRequest("unknown query parameter %q: valid parameters are at, prefer, key, header, timeout, node, wait and, "+
-			"for /run, envelope or, for /call, arg and arg.NAME", logging.Truncate(name))
+			"for /run, envelope or, for /call, each, arg and arg.NAME", logging.Truncate(name))
 	}
 	return nil
 }
@@ -144,6 +146,19 @@ func addLocs(request *wire.Request, name string, locs []string) *rpcerr.Error {
 		*list = slices.Concat(*list, locs)
 		request.Size += len(locs) * locOverhead
 	}
+	return nil
+}
+
+// addShards makes the call of POST /call a fan-out over the locs of the query parameter each.
+func (c *httpCall) addShards(request *wire.Request, locs []string) *rpcerr.Error {
+	switch {
+	case c.r.URL.Path == pathRun:
+		return invalidRequest("query parameter each applies only to /call: give a command of a call graph at_each")
+	case slices.Contains(locs, ""):
+		return invalidRequest("empty query parameter each: specify shards, such as each=shard=*")
+	}
+	request.Refs = wire.RefsExplicit
+	optionsOf(&request.Commands[0]).FanOut = locs
 	return nil
 }
 

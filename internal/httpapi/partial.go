@@ -146,8 +146,13 @@ func (c *httpCall) writeResponse(r *wire.Response) {
 		c.fail(c.undelivered(rpcerr.From(err).WithExecuted(rpcerr.ExecutedYes)))
 		return
 	}
+	c.reportLeftOut(r)
+	c.writeJSON(body)
+}
+
+// reportLeftOut sets headerLeftOut if r is a partial answer.
+func (c *httpCall) reportLeftOut(r *wire.Response) {
 	if len(r.LeftOut) > 0 {
 		c.w.Header().Set(headerLeftOut, leftOutHeader(r.LeftOut))
 	}
-	c.writeJSON(body)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -65,9 +66,13 @@ func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error 
 		return cmp.Compare(len(missingLocs(locs, a)), len(missingLocs(locs, b)))
 	})
 	missing := missingLocs(locs, closest)
+	hint := ""
+	if slices.ContainsFunc(missing, func(loc string) bool { return strings.HasSuffix(loc, "*") }) {
+		hint = "; * is a wildcard only in a fan-out: use AtEach (at_each, --each or ?each=)"
+	}
 	e := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
-		"no node provides function %q %s; the closest match, registered %s, lacks %s",
-		name, DescribeLocs(locs), DescribeLocs(closest), quoteLocs(missing))
+		"no node provides function %q %s; the closest match, registered %s, lacks %s%s",
+		name, DescribeLocs(locs), DescribeLocs(closest), quoteLocs(missing), hint)
 	e.Details = map[string]any{"missing_locs": missing, "closest_offer": closest}
 	return e
 }

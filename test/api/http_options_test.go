@@ -19,7 +19,7 @@ func TestHTTPRejectsMalformedQuery(t *testing.T) {
 		h.register("never", func(any) { t.Error("the function ran") })
 		h.register("text", readText)
 		for _, query := range []string{
-			"at=us;timeout=2s", "at=10%", "wait&%zz", "at=", "prefer=", "key=", "key=a&key=b", "key=%ff", "=1", "Key=a",
+			"at=us;timeout=2s", "at=10%", "wait&%zz", "at=", "each=", "prefer=", "key=", "key=a&key=b", "key=%ff", "=1", "Key=a",
 			"timeout=soon&timeout=2s", "envelope&envelope", "header=a", "header=:b", "header=a:1&header=a:2", "header=a:%ff",
 		} {
 			for call, body := range map[string]string{

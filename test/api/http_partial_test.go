@@ -49,6 +49,7 @@ func TestRunByHTTPReportsPartialAnswers(t *testing.T) {
 	for _, row := range []struct{ path, request, header, body string }{
 		{"/run", completeRun, "", `{"n":[7]}`},
 		{"/run", partialRun, header, `{"n":[7,0]}`},
+		{"/call/size?each=shard=a*", "", "", `[7]`},
 		{"/run?envelope=false", partialRun, header, `{"n":[7,0]}`},
 		{"/run?envelope", `{"cmds":[{"name":"a","fun":"echo","args":[1.0]}]}`, "", `{"results":{"a":1.0},"left_out":[],"shards":{}}`},
 		{"/run?envelope=true", completeRun, "", `{"results":{"n":[7]},"left_out":[],"shards":{"n":["shard=a"]}}`},
