@@ -5,6 +5,7 @@ import (
 	"encoding"
 	"encoding/json"
 	"fmt"
+	"io"
 	"reflect"
 	"slices"
 	"strings"
@@ -30,7 +31,25 @@ const (
 // Once the function is known to need a custom codec, it rejects only what no codec could carry.
 func (f *Func) checkType(t reflect.Type, d direction, optional bool) error {
 	c := typeChecker{direction: d, anyCodec: f.typeErr != nil, seen: make(map[reflect.Type]bool)}
+	if d == toEncode && !c.anyCodec && isOpaqueReader(t) {
+		return fmt.Errorf("unsupported type %s: the content of a reader is not sent; "+
+			"return []byte, or stream the bytes as iter.Seq2[[]byte, error]", t)
+	}
 	return c.check(t, optional || d == toEncode)
+}
+
+// isOpaqueReader reports whether t is an [io.Reader] and nothing that a codec could send.
+func isOpaqueReader(t reflect.Type) bool {
+	if !t.Implements(reflect.TypeFor[io.Reader]()) {
+		return false
+	}
+	if t.Kind() == reflect.Interface { // the values of an application's interface may be encodable
+		return t.PkgPath() == "io" || t.PkgPath() == "io/fs"
+	}
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t.Kind() == reflect.Struct && !marshalsItself(t, toEncode) && len(codec.Fields(t)) == 0
 }
 
 // typeChecker checks a type recursively.
