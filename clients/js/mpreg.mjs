@@ -1097,7 +1097,7 @@ async function openSocket(url, options) {
   }
   catch (error) {
     ws.close();
-    throw notExecuted(codes.unavailable, explain(error));
+    throw notExecuted(codes.unavailable, explain(error) + originHint(url, error));
   }
 }
 
@@ -1123,6 +1123,14 @@ function explain(error) {
   if (/(response:|status) 401$/.test(message))
     return `${message}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY or the tls option`;
   return message.trim() || "the WebSocket handshake failed";
+}
+
+/** A browser reports a rejected origin like any other failure, so this can only name it as a possible cause. */
+function originHint(url, error) {
+  const page = nodeProcess ? undefined : globalThis.location;
+  if (error || !page || url.split("/")[2] === page.host)
+    return "";
+  return `; if the node is running, its MPREG_ALLOWED_ORIGINS may lack ${page.origin}`;
 }
 
 async function createWebSocket(url, { protocols, tls, lookup }, handshake) {

@@ -53,8 +53,12 @@ func TestPage(t *testing.T) {
 			testkit.Must(t, s.Register("add", func(a, b int) int { return a + b }))
 			pages.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, page, s.URL()) })
 			visit(t, program, server.URL)
-			if got := testkit.Within(t, "what the page says", outcomes); !strings.HasPrefix(got, test.want) {
+			got := testkit.Within(t, "what the page says", outcomes)
+			if !strings.HasPrefix(got, test.want) {
 				t.Errorf("got %q, want %q", got, test.want)
+			}
+			if !test.listed && !strings.Contains(got, "MPREG_ALLOWED_ORIGINS may lack "+server.URL) {
+				t.Errorf("%q does not name the origin as a possible cause", got)
 			}
 		})
 	}

@@ -65,7 +65,7 @@ export async function openSocket(url: string, options: SocketOptions): Promise<S
     return { ws, tcp: handshake.tcp };
   } catch (error) {
     ws.close();
-    throw notExecuted(codes.unavailable, explain(error));
+    throw notExecuted(codes.unavailable, explain(error) + originHint(url, error));
   }
 }
 
@@ -87,6 +87,13 @@ function explain(error: unknown): string {
   if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(String(code))) return `${message}; to trust a private CA, set MPREG_TLS_CA or the tls option`;
   if (/(response:|status) 401$/.test(message)) return `${message}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY or the tls option`;
   return message.trim() || "the WebSocket handshake failed";
+}
+
+/** A browser reports a rejected origin like any other failure, so this can only name it as a possible cause. */
+function originHint(url: string, error: unknown): string {
+  const page = nodeProcess ? undefined : (globalThis as { location?: { origin: string; host: string } }).location;
+  if (error || !page || url.split("/")[2] === page.host) return "";
+  return `; if the node is running, its MPREG_ALLOWED_ORIGINS may lack ${page.origin}`;
 }
 
 async function createWebSocket(url: string, { protocols, tls, lookup }: SocketOptions, handshake: Handshake): Promise<WebSocket> {
