@@ -28,6 +28,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -47,6 +48,7 @@ func main() {
 }
 
 const (
+	python      = "/usr/bin/python3" // the one that sees Debian's packages
 	processes   = 2
 	callers     = 8           // concurrent calls
 	callTimeout = time.Minute // includes the time to train the models
@@ -63,13 +65,16 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := checkModules(ctx, "sklearn", "websockets"); err != nil {
+		return err
+	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	node, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithLogger(log))
 	if err != nil {
 		return err
 	}
 	err = node.Supervise(processes, func() *exec.Cmd {
-		return exec.CommandContext(context.WithoutCancel(ctx), "/usr/bin/python3", script) //nolint:gosec // the example's own script
+		return exec.CommandContext(context.WithoutCancel(ctx), python, script) //nolint:gosec // the example's own script
 	})
 	if err != nil {
 		return err
@@ -128,6 +133,21 @@ func examine(ctx context.Context, stdout io.Writer, node *mpreg.Server, dataset 
 	}
 	took := time.Since(begun)
 	fmt.Fprintf(stdout, "%-7s %d of %d correct, %.0f calls/s\n", dataset+":", right.Load(), len(exam), float64(len(exam))/took.Seconds())
+	return nil
+}
+
+// checkModules returns an error that names what is missing if Python lacks any of the modules. Without
+// it, the node would restart its workers until the first call times out.
+func checkModules(ctx context.Context, modules ...string) error {
+	const program = "import importlib.util as u, sys; print(*(m for m in sys.argv[1:] if not u.find_spec(m)))"
+	out, err := exec.CommandContext(ctx, python, append([]string{"-c", program}, modules...)...).Output() //nolint:gosec // constants
+	if err != nil {
+		return fmt.Errorf("this example needs %s: %w", python, err)
+	}
+	if missing := strings.Fields(string(out)); len(missing) > 0 {
+		return fmt.Errorf("%s lacks %s; on Debian or Ubuntu: apt install python3-%s",
+			python, strings.Join(missing, " and "), strings.Join(missing, " python3-"))
+	}
 	return nil
 }
 

@@ -3,8 +3,8 @@ package main
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"go.uber.org/goleak"
@@ -18,11 +18,15 @@ func TestRun(t *testing.T) {
 	if testing.Short() {
 		t.Skip("-short leaves out tests that need Python")
 	}
-	if exec.CommandContext(t.Context(), "/usr/bin/python3", "-c", "import sklearn, websockets").Run() != nil {
+	if checkModules(t.Context(), "sklearn", "websockets") != nil {
 		if os.Getenv("MPREG_TEST_MODELS") == "require" {
 			t.Fatal("MPREG_TEST_MODELS=require, but /usr/bin/python3 has no scikit-learn")
 		}
 		t.Skip("scikit-learn is not installed")
+	}
+	err := checkModules(t.Context(), "json", "absent_a", "absent_b")
+	if err == nil || !strings.Contains(err.Error(), "lacks absent_a and absent_b;") {
+		t.Errorf("checkModules = %v, want the missing modules", err)
 	}
 	var out bytes.Buffer
 	if err := run(t.Context(), &out); err != nil {
