@@ -25,7 +25,7 @@ func TestPythonPackage(t *testing.T) {
 	run(t, git, "-C", repository, "add", ".")
 	run(t, git, "-C", repository, "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--no-gpg-sign", "-m", "test")
 
-	requirement := strings.NewReplacer("pip install ", "", "'", "", "https://github.com/mpreg/mpreg.git", "file://"+repository).Replace(command)
+	requirement := strings.NewReplacer("pip install ", "", "'", "", "https://github.com/mpreg/mpreg.git", "file://localhost"+repository).Replace(command)
 	python = python.With("PYTHONPATH="+site, "PIP_NO_INDEX=1", "PIP_NO_DEPS=1", "PIP_NO_CACHE_DIR=1", "PIP_ROOT_USER_ACTION=ignore")
 	python.Run(t, "-m", "pip", "install", "--no-build-isolation", "--target", site, requirement)
 	t.Chdir(source)
