@@ -80,8 +80,9 @@ groups:
           summary: Node {{ $labels.member }} is in a crash loop
           description: It has crashed {{ $value }} times in 10 minutes. Its log, or that of its host, has the cause.
 
+      # The crashes of a command's workers add up, because calls that kill a worker go to each in turn.
       - alert: MpregWorkerCrashLoop
-        expr: max by (job, instance, command) (mpreg_worker_recent_crashes) >= 3
+        expr: sum by (job, instance, command) (mpreg_worker_recent_crashes) >= 3
         labels: {severity: critical}
         annotations:
           summary: Worker {{ $labels.command }} on {{ $labels.instance }} is in a crash loop

@@ -425,13 +425,14 @@ tests:
               description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
       - {eval_time: 15m, alertname: MpregScrapeFails}
 
-  - name: a worker that keeps crashing, and three that crash once each
+  - name: two workers of one command that crash in turn, and three that crash once each on two nodes
     interval: 30s
     input_series:
-      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 leak.py", slot="0"}', values: 0 1 2 3 4x5 2x10}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 leak.py", slot="0"}', values: 0 1 1 2 2x5 1x10}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 leak.py", slot="3"}', values: 0 0 1 1 2x5 1x10}
       - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="1"}', values: 1x20}
       - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="2"}', values: 1x20}
-      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="node w.js", slot="3"}', values: 1x20}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="b", command="node w.js", slot="0"}', values: 1x20}
     alert_rule_test:
       - {eval_time: 1m, alertname: MpregWorkerCrashLoop}
       - eval_time: 90s

@@ -35,7 +35,7 @@ func TestThresholds(t *testing.T) {
 			fmt.Sprintf(" %v + min ", diagnosis.SlowMargin.Seconds()),
 		},
 		"MpregWorkerCrashLoop": {
-			fmt.Sprintf("(mpreg_worker_recent_crashes) >= %v ", crashes),
+			fmt.Sprintf("sum by (job, instance, command) (mpreg_worker_recent_crashes) >= %v ", crashes),
 			fmt.Sprintf(" in %v minutes", minutes),
 		},
 		"MpregNodeCrashLoop": {
