@@ -334,19 +334,19 @@ tests:
               description: Replace its file. The node reloads it without a restart.
       - {eval_time: 10m, alertname: MpregCertificateExpires}
 
-  - name: certificates expire at 20m and scrapes fail, until at 3h a is renewed, b is retired and c gives up TLS
+  - name: certificates expire at 20m and scrapes fail, until at 90m a is renewed, b is retired and c gives up TLS
     interval: 1m
     input_series:
-      - {series: 'up{job="mpreg", instance="a"}', values: 1x19 0x159 1x10}
-      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1200x19 stale _x159 31536000x10}
-      - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 0x19 stale _x159 30326400x10}
-      - {series: 'up{job="mpreg", instance="b"}', values: 1x19 0x159 stale}
+      - {series: 'up{job="mpreg", instance="a"}', values: 1x19 0x69 1x10}
+      - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 1200x19 stale _x69 31536000x10}
+      - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 0x19 stale _x69 30326400x10}
+      - {series: 'up{job="mpreg", instance="b"}', values: 1x19 0x69 stale}
       - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="b", certificate="node"}', values: 1200x19 stale}
-      - {series: 'up{job="mpreg", instance="c"}', values: 1x19 0x159 1x10}
+      - {series: 'up{job="mpreg", instance="c"}', values: 1x19 0x69 1x10}
       - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="c", certificate="node"}', values: 1200x19 stale}
     alert_rule_test:
       - {eval_time: 19m, alertname: MpregCertificateExpired}
-      - eval_time: 179m
+      - eval_time: 89m
         alertname: MpregCertificateExpires
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, certificate: node}
@@ -361,7 +361,7 @@ tests:
             exp_annotations:
               summary: The node certificate of c has expired
               description: Replace its file. The node reloads it without a restart.
-      - eval_time: 179m
+      - eval_time: 89m
         alertname: MpregCertificateExpired
         exp_alerts:
           - exp_labels: {severity: critical, job: mpreg, instance: a, certificate: node}
@@ -376,8 +376,8 @@ tests:
             exp_annotations:
               summary: The node certificate of c has expired
               description: New connections fail. Replace its file; the node reloads it without a restart.
-      - {eval_time: 180m, alertname: MpregCertificateExpires}
-      - {eval_time: 180m, alertname: MpregCertificateExpired}
+      - {eval_time: 90m, alertname: MpregCertificateExpires}
+      - {eval_time: 90m, alertname: MpregCertificateExpired}
 
   - name: a certificate that is valid for two hours, and is not renewed
     interval: 30s

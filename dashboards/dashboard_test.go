@@ -159,6 +159,7 @@ func TestDashboard(t *testing.T) {
 // TestPromtool: promtool finds nothing wrong with the example of a configuration, the rules,
 // their tests and the metrics.
 func TestPromtool(t *testing.T) {
+	t.Parallel()
 	path := tool(t, "promtool")
 	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"check", "rules", "--lint-fatal", "alerts.yml"}, {"test", "rules", "alerts_test.yml", "restart_test.yml"}} {
 		if out, err := exec.CommandContext(t.Context(), path, args...).CombinedOutput(); err != nil {

@@ -32,6 +32,7 @@ const scrapeInterval = 15 * time.Second
 // TestReplay runs a cluster under load in fake time, and has promtool evaluate the unchanged rules on what
 // its nodes exported. A Prometheus server would need as many real minutes.
 func TestReplay(t *testing.T) {
+	t.Parallel()
 	promtool := tool(t, "promtool")
 	for name, test := range map[string]struct {
 		events func(*recording)
