@@ -80,7 +80,7 @@ async function explain(failure) {
     const answer = await fetch(new URL("call/echo", here), { method: "POST", body: "[1]" }).then((r) => r.json(), () => undefined);
     text = answer?.error && answer.error.code !== codes.unauthenticated ? answer.error.message : "The node is not responding. Retrying.";
   }
-  if (failure.code === codes.permissionDenied) text = `Only functions are shown, because you are not allowed to list nodes: ${text}.`;
+  if (failure.code === codes.permissionDenied) text = `Only functions are shown, because you are not allowed to list nodes: ${text}. Reload the page to try again.`;
   at("notice").textContent = text;
   at("notice").hidden = false;
 }
@@ -94,7 +94,7 @@ function openConsole() {
     call: () => callConsole(cluster, nodes, name),
     compose: () => composeConsole(cluster, nodes),
     run: () => runConsole(cluster, nodes),
-    requests: () => requestList(cluster, nodes, signal),
+    requests: () => requestList(watch, signal),
   };
   if (!Object.hasOwn(forms, view)) {
     if (behind !== location.hash && history.state === null) scrollTo(0, 0); // Back and Forward restore the position

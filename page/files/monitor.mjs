@@ -16,6 +16,15 @@ import { codes, Keywords } from "./mpreg.mjs";
  * @property {number} [cpu_seconds]
  * @property {number} [cpus]
  * @property {number} [memory_bytes]
+ * @property {string} [version]
+ * @property {string} [mpreg_version]
+ * @property {Record<string, string>} [certificates]
+ * @property {Worker[]} [workers]
+ */
+
+/**
+ * @typedef {{command: string, locs?: string[], state: string, pid?: number, memory_bytes: number, cpu_seconds: number,
+ *   restarts: number, recent_crashes: number, last_exit?: string, last_exit_at?: string}} Worker
  */
 
 /** The counters of mpreg.activity, apart from its histogram. */
@@ -43,7 +52,6 @@ export const counters = /** @type {const} */ (["failed", "canceled", "late", "er
 /** @typedef {{start: number, increases: Map<string, Counts>}} Interval */
 
 const windowMS = 10_000; // that rates cover
-const deniedRetryMS = 60_000; // every denied call is written to the audit log
 
 export class Monitor {
   /** @type {Status | undefined} */
@@ -70,7 +78,10 @@ export class Monitor {
   #previous;
   /** @type {Interval[]} */
   #intervals = [];
-  #errorsFetched = { total: -1, time: 0 };
+  /** @type {Status[]} those of the current window, oldest first */
+  #statuses = [];
+  /** The sum of the error counters when the errors were last fetched. */
+  #errorTotal = -1;
 
   /** Whether the node reports callers' errors, running calls and CPU use. Older nodes do not. */
   get detailed() { return this.status?.cpus !== undefined; }
@@ -114,10 +125,25 @@ export class Monitor {
     return { seconds: this.seconds, list: this.#intervals.flatMap(({ increases }) => increases.get(key) ?? []) };
   }
 
+  /**
+   * Returns the cores that a worker's process uses. It takes the whole window, because the node's figures lag by up to
+   * a second.
+   * @param {number} slot
+   */
+  workerCPU(slot) {
+    const now = this.status;
+    const worker = now?.workers?.[slot];
+    if (!now || !worker?.memory_bytes) return undefined; // there is no process, or the system reports neither figure
+    const first = this.#statuses.find(({ workers }) => workers?.[slot]?.pid === worker.pid) ?? now;
+    const seconds = now.uptime_seconds - first.uptime_seconds;
+    return seconds > 0 ? Math.max(worker.cpu_seconds - (first.workers?.[slot]?.cpu_seconds ?? 0), 0) / seconds : undefined;
+  }
+
   /** @param {Status} status */
   #setStatus(status) {
     const before = this.status;
     this.status = status;
+    this.#statuses = [...this.#statuses.filter((s) => status.uptime_seconds - s.uptime_seconds <= windowMS / 1000), status];
     if (!before || !this.detailed || status.uptime_seconds <= before.uptime_seconds) return;
     this.cpu = Math.max((status.cpu_seconds ?? 0) - (before.cpu_seconds ?? 0), 0) / (status.uptime_seconds - before.uptime_seconds);
   }
@@ -166,10 +192,8 @@ export class Monitor {
    */
   async #pollErrors(client) {
     const total = this.activity.reduce((n, { errors = 0, failed = 0 }) => n + errors + failed, 0);
-    const denied = this.errorsFailure?.code === codes.permissionDenied;
-    if (denied && performance.now() - this.#errorsFetched.time < deniedRetryMS) return;
-    if (total === this.#errorsFetched.total && !this.errorsFailure && !this.activityFailure) return;
-    this.#errorsFetched = { total, time: performance.now() };
+    if (total === this.#errorTotal && !this.errorsFailure && !this.activityFailure) return;
+    this.#errorTotal = total;
     try {
       this.errors = /** @type {ErrorRecord[]} */ (await client.call("mpreg.requests", new Keywords({ errors: true })));
       this.errorsFailure = undefined;

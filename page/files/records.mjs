@@ -16,6 +16,12 @@ const polled = new Set(["mpreg.peers", "mpreg.status", "mpreg.activity", "mpreg.
 export const isPoll = ({ commands }) => commands.length === 1 && commands.every(({ fun }) => polled.has(fun));
 
 /**
+ * Reports whether a request failed, or got a partial answer.
+ * @param {{code?: number, commands: CommandRecord[]}} request
+ */
+export const hasFailed = ({ code, commands }) => Boolean(code) || commands.some(({ what }) => what === "failed");
+
+/**
  * Returns a line for the first command that failed and one for the slowest. Cancellations are consequences, so they
  * are skipped.
  * @param {CommandRecord[]} commands

@@ -1,5 +1,6 @@
 // What the page knows of the cluster: it asks the nodes again and again, as long as the page is visible.
 
+import { Denials } from "./denials.mjs";
 import { Monitor } from "./monitor.mjs";
 import { codes } from "./mpreg.mjs";
 
@@ -18,7 +19,7 @@ export class Watch {
   failure = undefined; // why the last look failed
   offered = []; // the functions, if the caller may not list the members
   monitors = new Map(); // by node ID
-  #cluster; #changed; #stopped = false; #queue = []; #asking = 0;
+  #cluster; #changed; #stopped = false; #queue = []; #asking = 0; #denials = new Denials();
 
   /** Calls changed after each look, and waits for it. */
   constructor(cluster, changed) {
@@ -42,7 +43,7 @@ export class Watch {
   }
 
   async #look() {
-    const view = this.#cluster.with({ timeout: 5000 });
+    const view = this.#denials.guard(this.#cluster.with({ timeout: 5000 }));
     const members = await view.call("mpreg.peers").catch(async (e) => {
       if (e.code === codes.permissionDenied) this.offered = await view.call("mpreg.functions"); // each caller may ask for its own
       throw e;
@@ -50,7 +51,11 @@ export class Watch {
     this.entry = members[0];
     this.members = members.sort((a, b) => order[a.state] - order[b.state] || a.name.localeCompare(b.name, "en", { numeric: true }));
     const there = new Set(members.map((m) => m.id));
-    for (const id of this.monitors.keys()) if (!there.has(id)) this.monitors.delete(id);
+    for (const id of this.monitors.keys()) {
+      if (there.has(id)) continue;
+      this.monitors.delete(id);
+      this.#denials.forget(id);
+    }
     const asked = (m) => this.monitors.get(m.id)?.polled ?? 0;
     const { failure } = await this.#ask(this.entry);
     if (failure?.code === codes.permissionDenied) throw failure; // the caller may not ask any node
@@ -67,8 +72,13 @@ export class Watch {
   async #ask({ id }) {
     const monitor = this.monitors.get(id) ?? new Monitor();
     this.monitors.set(id, monitor);
-    await monitor.poll(this.#cluster.with({ node: id, timeout: 3000 }));
+    await monitor.poll(this.client(id, { timeout: 3000 }));
     return monitor;
+  }
+
+  /** Returns a client for periodic calls to one node. It does not repeat a denied call. */
+  client(id, settings) {
+    return this.#denials.guard(this.#cluster.with({ ...settings, node: id }), id === this.entry.id ? undefined : id);
   }
 
   /** The last answer of a node to mpreg.status, or undefined. */

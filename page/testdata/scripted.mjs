@@ -13,7 +13,12 @@ export class Keywords {
 
 const fake = {
   polls: 0,
-  /** By name. version is "current", "released" (no keywords) or "first" (no mpreg.activity). */
+  /** The calls that were denied, as "function on node". */
+  denials: [],
+  /**
+   * By name. version is "current", "released" (no keywords) or "first" (no mpreg.activity). denies lists functions.
+   * status and member are further fields of mpreg.status and mpreg.peers.
+   */
   nodes: {},
   /** Adds or restarts a node. Each entry of growth is an entry of mpreg.activity, whose counters are increments. */
   start(name, growth, more) {
@@ -46,13 +51,14 @@ const functions = {
     fake.polls++;
     return Object.values(fake.nodes).map((node) => {
       for (const step of node.growth) node.totals[[step.name, step.locs]] = grow(node.totals[[step.name, step.locs]], step);
-      const registrations = node.growth.filter((e) => e.took && node.state === "alive").map(({ name, locs }) => ({ name, locs }));
-      return { id: node.id, name: node.name, incarnation: node.incarnation, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations };
+      const registrations = node.growth.filter((e) => e.took && node.state === "alive").map(({ name, locs, signature }) => ({ name, locs, signature }));
+      return { id: node.id, name: node.name, incarnation: node.incarnation, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations, ...node.member };
     });
   },
-  "mpreg.status": ({ version }) => ({
+  "mpreg.status": ({ version, status }) => ({
     cluster_id: "fake", state: "running", uptime_seconds: 2 * fake.polls, in_flight: 1, links: 1,
     ...(version === "current" && { cpus: 4, cpu_seconds: 3 * fake.polls, memory_bytes: 48 << 20 }),
+    ...status,
   }),
   "mpreg.activity": (node) => (node.version === "first" ? fail(codes.notFound, "no such function") : Object.values(node.totals)),
   "mpreg.requests": (node, keywords) => (keywords?.errors ? node.errors : node.requests),
@@ -70,6 +76,11 @@ export class Cluster {
   async call(name, keywords) {
     const node = Object.values(fake.nodes).find(({ id }) => id === this.#node) ?? fake.nodes.a;
     if (node.silent) fail(codes.deadlineExceeded, "the call timed out");
+    for (const { denies, name: denier } of [fake.nodes.a, node]) {
+      if (!denies?.includes(name)) continue;
+      fake.denials.push(`${name} on ${denier}`);
+      fail(codes.permissionDenied, `${name} is denied`);
+    }
     if (keywords && node.version !== "current") fail(codes.invalidArgument, "unexpected keyword argument");
     return structuredClone(functions[name](node, keywords));
   }
