@@ -139,6 +139,13 @@ func TestFigures(t *testing.T) {
 			b.sees("#problems code", "too many arguments")
 			b.expect(`document.querySelectorAll("#problems li").length`, "1")
 		},
+		"the scales of charts": func(b *browser) {
+			b.script(`start("a", [{name: "f", locs: [], took: took(2500, 20)}]);`)
+			b.await(`[...document.querySelectorAll("#charts .scale")].map((e) => [...e.children].map((mark) => mark.textContent)).join("; ")`,
+				"2K,1K,0; 1,0.5,0; 2 s,1 s,0")
+			b.sees("#charts figcaption", "peak 1,250")
+			b.await(`document.querySelector("#charts path").getAttribute("d").split(" ").at(-1)`, "15.0") // of 40, from the top
+		},
 		"a bounded history": func(b *browser) {
 			b.expect(`import("./page/history.mjs").then(({History}) => {
 				const history = new History();

@@ -61,10 +61,17 @@ func TestReading(t *testing.T) {
 			const position = `document.querySelector("#functions").getBoundingClientRect().top`
 			b.script(threeFunctions)
 			b.await(functionOrder, "fgh")
+			b.sees("#problems", "No problems found.")
+			b.expect(`document.querySelector("#problems").offsetHeight < 50`, "true")
 			before := b.eval(position)
-			b.script(`for (const entry of nodes.a.growth) Object.assign(entry, {errors: 20, failed: 10, rejected: 10});`)
+			b.script(`const move = () => document.querySelector("#functions a").dispatchEvent(new PointerEvent("pointermove", {bubbles: true}));
+				move();
+				globalThis.moving = setInterval(move, 10);
+				for (const entry of nodes.a.growth) Object.assign(entry, {errors: 20, failed: 10, rejected: 10});`)
 			b.sees("#alarm", "6 problems")
 			b.expect(position, before)
+			b.script("clearInterval(moving);")
+			b.await(`((list) => list.scrollHeight === list.clientHeight)(document.querySelector("#problems"))`, "true")
 		},
 		"links and Back": func(b *browser) {
 			b.script(`start("a", Array.from({length: 40}, (_, i) => ({name: "a/b%" + i, locs: ["path=/x y"], took: took(20)})));`)
@@ -78,6 +85,23 @@ func TestReading(t *testing.T) {
 			b.await("scrollY", "200")
 			b.script(`location.hash = "#function/100%";`)
 			b.sees("#about", "No node provides this function.")
+		},
+		"only failed requests": func(b *browser) {
+			const listed = `[...document.querySelectorAll("#console summary b")].map((e) => e.textContent)`
+			b.script(`const request = (i, fun, what, code) => ({
+					request: String(i), start: new Date(1e12 + 1000 * i).toISOString(), took_ms: 9, count: 1, code,
+					commands: [{name: fun, fun, what, t_ms: 9, duration_ms: 9}],
+				});
+				nodes.a.requests = [request(0, "broken", "failed", 1003), request(1, "optional", "failed"),
+					...Array.from({length: 60}, (_, i) => request(2 + i, "fine", "finished"))];
+				location.hash = "#requests";`)
+			b.await("new Set("+listed+").size + ' of ' + "+listed+".length", "1 of 50")
+			b.click("#console label", "Only failures")
+			b.expect(listed, "optional,broken")
+			b.script("nodes.a.requests.splice(0, 2);")
+			b.sees("#console", "No recent request has failed.")
+			b.click("#console label", "Only failures")
+			b.expect(listed+".length", "50")
 		},
 		"an open request": func(b *browser) {
 			const position = `Math.round(document.querySelector("details[open]").getBoundingClientRect().top)`

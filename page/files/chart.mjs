@@ -1,8 +1,8 @@
 // @ts-check
 // Small line charts of a history.
 
-import { el } from "./dom.mjs";
-import { clock } from "./format.mjs";
+import { el, time } from "./dom.mjs";
+import { clock, rate } from "./format.mjs";
 import { historyMS } from "./history.mjs";
 
 /** @import { Point } from "./history.mjs" */
@@ -13,19 +13,33 @@ import { historyMS } from "./history.mjs";
  * @property {string} kind its CSS class
  */
 
+/**
+ * @typedef {object} Unit
+ * @property {(value: number) => string} format for a measured value
+ * @property {(value: number) => string} label for a mark of the scale
+ * @property {number} least the smallest end of the scale
+ */
+
+const exact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 2 });
+
+/** @type {Unit} */
+export const perSecond = { format: rate, label: exact.format, least: 1 };
+/** @type {Unit} */
+export const milliseconds = { format: time, label: durationLabel, least: 0.1 };
+
 const [width, height] = [300, 40]; // of the view box; CSS stretches it
 const minSpanMS = 30_000;
 const maxStepMS = 15_000; // points further apart are not joined: the tab was hidden or the node was unreachable
 
 /**
- * Returns lines over a common scale from 0 to their maximum.
+ * Returns lines over a common scale that starts at 0.
  * @param {Point[]} points
  * @param {Line[]} lines
+ * @param {number} [top] the end of the scale
  */
-export function sparkline(points, lines) {
+export function sparkline(points, lines, top = maximum(points, lines) || 1) {
   const end = points.at(-1)?.time ?? 0;
   const span = timeSpan(points);
-  const top = maximum(points, lines) || 1;
   /** @param {Line} line */
   const path = ({ value }) => {
     let previous = -Infinity;
@@ -43,24 +57,36 @@ export function sparkline(points, lines) {
 }
 
 /**
- * Returns a sparkline with a caption that states its scale.
+ * Returns a chart with labeled axes.
  * @param {unknown} title
  * @param {Point[]} points
  * @param {Line[]} lines
- * @param {(value: number) => string} format
+ * @param {Unit} unit
  */
-export function chart(title, points, lines, format) {
-  const top = maximum(points, lines);
-  return el("figure", {}, el("figcaption", {}, el("span", {}, title), el("span", {}, top > 0 && `peak ${format(top)}`)), sparkline(points, lines));
+export function chart(title, points, lines, { format, label, least }) {
+  const peak = maximum(points, lines);
+  const top = roundUp(Math.max(peak, least));
+  const end = points.at(-1)?.time ?? Date.now();
+  return el("figure", {},
+    el("figcaption", {}, el("span", {}, title), el("span", {}, peak > 0 && `peak ${format(peak)}`)),
+    el("p", { class: "scale" }, [label(top), label(top / 2), "0"].map((text) => el("span", {}, text))),
+    sparkline(points, lines, top),
+    el("p", { class: "axis" }, el("span", {}, clock(end - timeSpan(points))), el("span", {}, clock(end))));
 }
 
 /**
- * Returns the labels of the time axis of a chart of these points.
- * @param {Point[]} points
+ * Returns the next number that makes a good end of a scale: both it and its half are round.
+ * @param {number} value
  */
-export function timeAxis(points) {
-  const end = points.at(-1)?.time ?? Date.now();
-  return el("p", { class: "axis" }, el("span", {}, clock(end - timeSpan(points))), el("span", {}, clock(end)));
+function roundUp(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return power * ([1, 2, 3, 4, 6, 8].find((step) => step * power >= value) ?? 10);
+}
+
+/** @param {number} ms */
+function durationLabel(ms) {
+  if (ms < 1) return `${exact.format(ms * 1000)} µs`;
+  return ms < 1000 ? `${exact.format(ms)} ms` : `${exact.format(ms / 1000)} s`;
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import { bytes, el, time } from "./dom.mjs";
 import { argumentForm, labelled } from "./form.mjs";
+import { abbreviate } from "./format.mjs";
 import { formatJSON, parseJSON } from "./json.mjs";
 import { waterfall } from "./waterfall.mjs";
 
@@ -31,7 +32,8 @@ export function callConsole(cluster, nodes, name) {
 }
 
 function functionForm(cluster, nodes, name, offers) {
-  const locs = el("select", {}, offers.map((o, i) => el("option", { value: i }, o.locs.join(", ") || "any")));
+  const locs = el("select", {}, offers.map((o, i) => el("option", { value: i }, o.locs.join(", ") || "any", o.nodes && `, as on ${abbreviate(o.nodes)}`)));
+  const choice = offers.some((o) => o.nodes) ? "Locs and version" : "Locs";
   const node = el("select", {}, el("option", { value: "" }, "any"), nodes().filter((m) => m.state === "alive")
     .map((m) => el("option", { value: m.id }, m.name)));
   const place = el("div");
@@ -51,7 +53,7 @@ function functionForm(cluster, nodes, name, offers) {
       return items;
     };
     place.replaceChildren(el("p", {}, offer.doc), el("p", { class: "code" }, `${name}${offer.signature}`),
-      runner("Call", [args.element, el("div", { class: "options" }, offers.length > 1 ? labelled("Locs", "", locs) : null, labelled("Node", "", node))], run, nodes));
+      runner("Call", [args.element, el("div", { class: "options" }, offers.length > 1 ? labelled(choice, "", locs) : null, labelled("Node", "", node))], run, nodes));
     place.querySelector("input, textarea, select")?.setAttribute("autofocus", "");
   };
   locs.addEventListener("change", fill);

@@ -10,7 +10,10 @@ import { reachable } from "./watch.mjs";
 /** @import { Scope } from "./scope.mjs" */
 
 /** @typedef {{name: string, locs: string[], signature?: string, doc?: string}} Registration */
-/** @typedef {{id: string, name: string, incarnation: number, state: string, since: string, resources: string[], functions: Registration[]}} Member */
+/**
+ * @typedef {{id: string, name: string, incarnation: number, state: string, since: string, resources: string[],
+ *   functions: Registration[], certificates?: Record<string, string>}} Member
+ */
 /** @typedef {{cause: string, node?: string, ms: number}} Loss */
 
 /** The cluster, a function, or a shard: a function at one set of locs. */
@@ -27,6 +30,8 @@ export class Group {
   lost;
   /** @type {Registration | undefined} one registration of a function */
   registration;
+  /** @type {Map<string, Set<Member>>} a function's providers by signature, without those that declare none */
+  signatures = new Map();
 
   /** @param {Scope} scope */
   constructor(scope) {
@@ -177,7 +182,7 @@ export class Snapshot {
    * @param {Member} [member]
    */
   #addRegistration(registration, member) {
-    const { name: fun, locs } = registration;
+    const { name: fun, locs, signature } = registration;
     const whole = this.cluster.part({ fun });
     whole.registration ??= registration;
     const key = fragment({ fun, locs });
@@ -185,6 +190,7 @@ export class Snapshot {
     const own = shards ? whole.parts.get(key) : whole.part({ fun, locs });
     if (!member) return;
     whole.providers.add(member);
+    if (signature) whole.signatures.set(signature, (whole.signatures.get(signature) ?? new Set()).add(member));
     own?.providers.add(member);
     const served = new Set([...locs, ...member.resources]);
     for (const shard of shards ?? []) if (shard.scope.locs?.every((loc) => served.has(loc))) shard.providers.add(member);

@@ -107,6 +107,23 @@ export class Table {
 }
 
 /**
+ * @template Row
+ * @param {string} title
+ * @param {(row: Row) => number | undefined} value
+ * @param {(value: number) => string} format
+ * @param {{kind?: string, help?: string, bad?: boolean}} [options] bad highlights any value but 0
+ * @returns {Column<Row>}
+ */
+export function numberColumn(title, value, format, { kind = "", help, bad } = {}) {
+  /** @param {Row} row */
+  const cell = (row) => {
+    const n = value(row);
+    return el("span", { class: !n ? "zero" : bad && "failure" }, n === undefined ? "–" : format(n));
+  };
+  return { title, kind: `number ${kind}`, help, value, cell };
+}
+
+/**
  * Returns the current rows in the order of those shown. New rows go last, and removed ones remain, marked as gone.
  * @template {{key: string, kind?: string, children?: Row[]}} Row
  * @param {Row[]} shown

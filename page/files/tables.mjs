@@ -1,12 +1,14 @@
 // @ts-check
 // The rows and columns of the tables of functions, shards and nodes.
 
+import { certificates, timeLeft } from "./certificates.mjs";
 import { sparkline } from "./chart.mjs";
 import { bytes, count, el, time } from "./dom.mjs";
 import { abbreviate, clock, compareNames, percent, rate, whole } from "./format.mjs";
 import { codes } from "./mpreg.mjs";
 import { concerns, hasShard } from "./problems.mjs";
 import { callFragment, fragment } from "./scope.mjs";
+import { numberColumn } from "./table.mjs";
 import { reachable } from "./watch.mjs";
 
 /** @import { Problem } from "./problems.mjs" */
@@ -41,6 +43,7 @@ import { reachable } from "./watch.mjs";
  */
 
 const maxChildren = 4; // shards under a function's row
+const processProblems = new Set(["crash loop", "worker crash loop", "certificate"]); // which a node's state does not show
 
 /**
  * @param {Context} context
@@ -115,11 +118,12 @@ export function memberTable(context) {
     nameColumn("Node"),
     { title: "State", kind: "status", value: stateOf, cell: (row) => el("span", { class: `state ${["dead", "suspect", "suspect", "alive", "left"][rank(row)]}` }, stateOf(row)) },
     ...callColumns(context, false).filter((c) => ["Calls/s", "Failed/s", "Running"].includes(c.title)),
-    number("Queued", (r) => r.monitor?.status?.queued, whole, { kind: "widest", help: "Calls that wait because of MaxConcurrent" }),
+    numberColumn("Queued", (r) => r.monitor?.status?.queued, whole, { kind: "widest", help: "Calls that wait because of MaxConcurrent" }),
     ...resourceColumns,
-    number("Connections", (r) => r.monitor?.status?.links, whole, { kind: "wider long", help: "To clients, workers and other nodes" }),
-    number("Registrations", ({ member }) => (member && reachable(member) ? member.functions.length : undefined), whole, { kind: "widest long" }),
-    number("Uptime", (r) => r.monitor?.status?.uptime_seconds, (s) => (s < 60 ? "< 1 min" : time(s * 1000)), { kind: "wide" }),
+    numberColumn("Connections", (r) => r.monitor?.status?.links, whole, { kind: "wider long", help: "To clients, workers and other nodes" }),
+    numberColumn("Registrations", ({ member }) => (member && reachable(member) ? member.functions.length : undefined), whole, { kind: "widest long" }),
+    ...(rows.some((row) => firstExpiry(row) !== undefined) ? [certificateColumn] : []),
+    numberColumn("Uptime", (r) => r.monitor?.status?.uptime_seconds, (s) => (s < 60 ? "< 1 min" : time(s * 1000)), { kind: "wide" }),
   ];
   return { columns, rows: rows.sort((a, b) => rank(a) - rank(b)), empty: "" };
 }
@@ -172,7 +176,7 @@ function shardRow(context, shard) {
  * @returns {Row}
  */
 function groupRow({ snapshot, scope: { node } }, group, recent, prefix) {
-  const { providers, lost, label, scope } = group;
+  const { providers, lost, label, scope, signatures } = group;
   const problems = recent.filter((p) => p.ended === undefined);
   const everywhere = providers.size > 1 && providers.size === snapshot.live.length;
   const where = lost ? describeLoss(lost) : everywhere ? `all ${whole(providers.size)} nodes` : abbreviate([...providers].map((m) => m.name), 2);
@@ -181,7 +185,8 @@ function groupRow({ snapshot, scope: { node } }, group, recent, prefix) {
   return {
     key: group.key, name: label, problems, series: node === undefined ? scope : scope.locs ? undefined : { ...scope, node },
     figures: (node === undefined ? snapshot.measured : snapshot.monitors.get(node)?.measured) ? group.at(node) : undefined,
-    heading: [title, " ", node === undefined && el("span", { class: "quiet" }, prefix, where), badges(problems)],
+    heading: [title, " ", node === undefined && el("span", { class: "quiet" }, prefix, where), badges(problems),
+      signatures.size > 1 && [" ", el("span", { class: "badge", title: "Its providers disagree on its signature" }, count(signatures.size, "signature"))]],
   };
 }
 
@@ -194,16 +199,25 @@ function groupRow({ snapshot, scope: { node } }, group, recent, prefix) {
  */
 function nodeRow({ snapshot, problems: recent, scope }, group, member, link) {
   const monitor = reachable(member) ? snapshot.monitors.get(member.id) : undefined;
-  const problems = recent.filter((p) => p.ended === undefined && p.fun !== undefined && concerns(p, { ...group.scope, node: member.id }));
+  const problems = recent.filter((p) => p.ended === undefined && concerns(p, { ...group.scope, node: member.id }));
+  const version = monitor?.status?.version;
+  const versioned = version && version !== "(devel)"; // Go's placeholder would only crowd the table
   const older = monitor?.status && !monitor.detailed;
   return {
     key: member.id, name: member.name, member, monitor, problems, kind: member.id === scope.node ? "chosen" : undefined,
     figures: monitor?.measured ? group.at(member.id) : undefined,
     heading: [el("a", { href: fragment(link) }, member.name), " ", el("span", { class: "quiet" }, member.resources.join(", ")),
+      versioned && [" ", el("span", { class: "quiet version", title: `Version ${version}` }, shortVersion(version))],
       older && [" ", el("span", { class: "badge", title: "It reports no running calls, recent errors, CPU or memory" }, "older version")],
-      link.fun !== undefined && badges(problems)],
+      badges(link.fun === undefined ? problems.filter((p) => processProblems.has(p.kind)) : problems)],
   };
 }
+
+/**
+ * Reduces a Go pseudo-version to its commit.
+ * @param {string} version
+ */
+const shortVersion = (version) => version.replace(/^v.*\d{14}-(?=[0-9a-f]{12})/, "");
 
 /** @param {Problem[]} problems */
 function badges(problems) {
@@ -217,26 +231,23 @@ function badges(problems) {
  */
 const nameColumn = (title) => ({ title, kind: "name", value: (row) => row.name, cell: (row) => row.heading });
 
-/**
- * @param {string} title
- * @param {(row: Row) => number | undefined} value
- * @param {(value: number) => string} format
- * @param {{kind?: string, help?: string, bad?: boolean}} [options] bad highlights any value but 0
- * @returns {Column<Row>}
- */
-function number(title, value, format, { kind = "", help, bad } = {}) {
-  /** @param {Row} row */
-  const cell = (row) => {
-    const n = value(row);
-    return el("span", { class: !n ? "zero" : bad && "failure" }, n === undefined ? "–" : format(n));
-  };
-  return { title, kind: `number ${kind}`, help, value, cell };
-}
-
+/** @type {Column<Row>[]} */
 const resourceColumns = [
-  number("CPU", (r) => r.monitor?.cpu, percent, { kind: "wide", help: "Of the node's process, without its workers. 100% is one core" }),
-  number("Memory", (r) => r.monitor?.status?.memory_bytes, bytes, { kind: "wide", help: "Resident memory of the node's process, without its workers" }),
+  numberColumn("CPU", (r) => r.monitor?.cpu, percent, { kind: "wide", help: "Of the node's process, without its workers. 100% is one core" }),
+  numberColumn("Memory", (r) => r.monitor?.status?.memory_bytes, bytes, { kind: "wide", help: "Resident memory of the node's process, without its workers" }),
 ];
+
+/** @param {Row} row */
+const firstExpiry = ({ member, monitor }) => (member && reachable(member) ? certificates(member, monitor?.status)[0]?.expiry : undefined);
+
+/** @type {Column<Row>} */
+const certificateColumn = {
+  title: "Certificate", kind: "number wider", help: "The time until the first of its certificates and CAs expires", value: firstExpiry,
+  cell: (row) => {
+    const expiry = firstExpiry(row);
+    return expiry === undefined ? el("span", { class: "zero" }, "–") : timeLeft(expiry);
+  },
+};
 
 /** @type {{title: string, field: "unroutable" | "rejected" | "timedOut" | "partial", help: string}[]} */
 export const errorKinds = [
@@ -258,14 +269,14 @@ function callColumns({ history }, callers) {
   const trend = ({ series }) => series && sparkline(history.points(series), [{ value: (p) => p.calls, kind: "calls" }, { value: (p) => p.errors || undefined, kind: "errors" }]);
   return [
     { title: "History", kind: "trend wider", help: "Calls and errors per second", cell: trend },
-    number("Calls/s", (r) => r.figures?.calls, rate),
-    number(callers ? "Errors/s" : "Failed/s", (r) => r.figures?.errors, rate,
+    numberColumn("Calls/s", (r) => r.figures?.calls, rate),
+    numberColumn(callers ? "Errors/s" : "Failed/s", (r) => r.figures?.errors, rate,
       { bad: true, help: callers ? "Errors that callers got, after retries" : "Calls that failed on the node, even if a retry succeeded" }),
-    ...(callers ? errorKinds : []).map(({ title, field, help }) => number(title, (r) => r.figures?.[field], rate, { kind: field === "unroutable" ? "wider long" : "wider", help, bad: true })),
-    number("Median", (r) => r.figures?.median, time, { kind: "wide" }),
-    number("p99", (r) => r.figures?.p99, time, { help: "99% of the calls were faster" }),
-    number("Running", (r) => current(r)?.running, whole, { kind: "wide" }),
-    number("Oldest", (r) => current(r)?.oldestMS || undefined, time, { kind: "wide", help: "The age of the oldest running call" }),
+    ...(callers ? errorKinds : []).map(({ title, field, help }) => numberColumn(title, (r) => r.figures?.[field], rate, { kind: field === "unroutable" ? "wider long" : "wider", help, bad: true })),
+    numberColumn("Median", (r) => r.figures?.median, time, { kind: "wide" }),
+    numberColumn("p99", (r) => r.figures?.p99, time, { help: "99% of the calls were faster" }),
+    numberColumn("Running", (r) => current(r)?.running, whole, { kind: "wide" }),
+    numberColumn("Oldest", (r) => current(r)?.oldestMS || undefined, time, { kind: "wide", help: "The age of the oldest running call" }),
   ];
 }
 

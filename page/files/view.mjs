@@ -1,24 +1,29 @@
 // @ts-check
 // Lays out the view of a scope: its figures, problems, charts and tables.
 
-import { chart, timeAxis } from "./chart.mjs";
+import { certificates, timeLeft } from "./certificates.mjs";
+import { chart, milliseconds, perSecond } from "./chart.mjs";
 import { bytes, count, el, show, time } from "./dom.mjs";
 import { errorsDenied, ErrorTable, recentErrors, within } from "./errors.mjs";
-import { percent, rate, whole } from "./format.mjs";
+import { abbreviate, percent, rate, whole } from "./format.mjs";
 import { History } from "./history.mjs";
 import { codes } from "./mpreg.mjs";
 import { picture } from "./overview.mjs";
 import { ProblemList } from "./problems.mjs";
 import { callFragment, fragment } from "./scope.mjs";
 import { Snapshot } from "./snapshot.mjs";
+import { SteadyHeight } from "./steady.mjs";
 import { Table } from "./table.mjs";
 import { errorKinds, functionTable, memberTable, nodeState, providerTable, shardTable } from "./tables.mjs";
 import { reachable } from "./watch.mjs";
+import { workerTable } from "./workers.mjs";
 
 /** @import { RecentError } from "./errors.mjs" */
 /** @import { Scope } from "./scope.mjs" */
+/** @import { Member } from "./snapshot.mjs" */
 /** @import { Row } from "./tables.mjs" */
 /** @import { Watch } from "./watch.mjs" */
+/** @import { WorkerRow } from "./workers.mjs" */
 
 /** @param {string} id */
 function element(id) {
@@ -33,8 +38,11 @@ const table = (id) => new Table(element(id));
 export class View {
   #filter = /** @type {HTMLInputElement} */ (element("filter"));
   #tables = { functions: table("functions"), shards: table("shards"), providers: table("providers"), members: table("members") };
+  /** @type {Table<WorkerRow>} */
+  #workerTable = new Table(element("workers"));
   #errorTable = new ErrorTable(element("errors"), element("errors-note"));
   #problems = new ProblemList(element("problems"));
+  #problemsHeight = new SteadyHeight(element("problems"));
   #history = new History();
   #snapshot = new Snapshot([], new Map(), []);
   /** @type {RecentError[]} */
@@ -79,6 +87,8 @@ export class View {
       picture(watch, scope.node);
       this.#tables.members.update(memberTable(context));
     }
+    const workers = workerTable(snapshot, scope.node);
+    if (reveal("worker-section", fun === undefined && workers.rows.length > 0)) this.#workerTable.update(workers);
     if (reveal("error-section", !blind)) this.#errorTable.update(snapshot, this.#errors.filter(within(snapshot, scope)));
   }
 
@@ -86,7 +96,7 @@ export class View {
   #resetIfChanged(view) {
     if (view !== this.#shown.view) {
       this.#filter.value = "";
-      for (const t of [...Object.values(this.#tables), this.#errorTable]) t.reset();
+      for (const t of [...Object.values(this.#tables), this.#workerTable, this.#errorTable, this.#problemsHeight]) t.reset();
     } else if (this.#filter.value !== this.#shown.filter) {
       this.#tables.functions.reset();
       this.#tables.shards.reset();
@@ -103,11 +113,13 @@ export class View {
     if (fun !== undefined) path.push([fun, { fun }]);
     if (locs) path.push([snapshot.group({ fun, locs }).label, { fun, locs }]);
     if (node !== undefined) path.push([snapshot.nodeName(node), { node }]);
-    const { registration } = snapshot.group({ fun });
+    const { registration, signatures } = snapshot.group({ fun });
+    const disputed = reveal("signatures", signatures.size > 1);
+    if (disputed) show(element("signatures"), [...signatures].map(([signature, providers]) => describeSignature(`${fun}${signature}`, providers)));
     show(element("path"), path.map(([name, target], i) => [i > 0 && el("span", { class: "quiet" }, " / "), el("a", { href: fragment(target) }, name)]));
     show(element("actions"), registration && el("a", { class: "button", href: callFragment(registration.name) }, "Call"));
     show(element("about"), fun === undefined ? describeNode(snapshot, node)
-      : registration ? [el("code", {}, fun, registration.signature), " ", registration.doc] : "No node provides this function.");
+      : registration ? [!disputed && el("code", {}, fun, registration.signature), " ", registration.doc] : "No node provides this function.");
   }
 
   /** @param {Scope} scope */
@@ -121,17 +133,17 @@ export class View {
     const unexplained = errorsDenied(snapshot) && this.#problems.needsMessages;
     const { failure } = this.#problems;
     show(element("problems-note"), failure ?? (denied ? "Your token may not call mpreg.activity" : unexplained && "Your token may not read error messages"));
+    this.#problemsHeight.prepare();
     this.#problems.draw(scope, failure ?? (snapshot.measured ? "No problems found." : "No call statistics yet."));
 
     const points = this.#history.points(scope);
     /** @type {(text: string, kind: string) => unknown} */
     const legend = (text, kind) => el("span", { class: `legend ${kind}` }, text);
     show(element("charts"),
-      chart("Calls/s", points, [{ value: (p) => p.calls, kind: "calls" }], rate),
-      chart(scope.node === undefined ? "Errors/s" : "Failed/s", points, [{ value: (p) => p.errors, kind: "errors" }], rate),
+      chart("Calls/s", points, [{ value: (p) => p.calls, kind: "calls" }], perSecond),
+      chart(scope.node === undefined ? "Errors/s" : "Failed/s", points, [{ value: (p) => p.errors, kind: "errors" }], perSecond),
       chart(["Latency", legend("median", "calls"), legend("p99", "tail")], points,
-        [{ value: (p) => p.p99, kind: "tail" }, { value: (p) => p.median, kind: "calls" }], time),
-      timeAxis(points));
+        [{ value: (p) => p.p99, kind: "tail" }, { value: (p) => p.median, kind: "calls" }], milliseconds));
   }
 }
 
@@ -146,6 +158,14 @@ function reveal(id, visible) {
 }
 
 /**
+ * @param {string} signature
+ * @param {Set<Member>} providers
+ */
+function describeSignature(signature, providers) {
+  return el("li", {}, el("code", {}, signature), el("span", { class: "quiet" }, ` on ${abbreviate([...providers].map((m) => m.name))}`));
+}
+
+/**
  * @param {Snapshot} snapshot
  * @param {string | undefined} id
  */
@@ -153,7 +173,10 @@ function describeNode(snapshot, id) {
   const member = snapshot.members.find((m) => m.id === id);
   if (!member) return "This node is not a member of the cluster. A node gets a new ID when it restarts.";
   const successor = snapshot.successor(member);
-  return [el("code", {}, member.id), ` ${nodeState(snapshot, member, snapshot.monitors.get(member.id))}`,
+  const monitor = snapshot.monitors.get(member.id);
+  const { version, mpreg_version: library } = monitor?.status ?? {};
+  return [el("code", {}, member.id), ` ${nodeState(snapshot, member, monitor)}`,
+    version && ` · version ${version}`, library && library !== version && `, with mpreg ${library}`,
     successor && [": ", el("a", { href: fragment({ node: successor.id }) }, reachable(successor) ? "show the running node" : "show its successor")]];
 }
 
@@ -169,7 +192,7 @@ function summary(snapshot, scope) {
   const monitor = member && snapshot.monitors.get(member.id);
   const { cpus, queued, links, memory_bytes: memory } = monitor?.status ?? {};
   const measured = node === undefined ? snapshot.measured : monitor?.measured;
-  /** @type {(name: string, value: string, options?: {note?: string | false, bad?: boolean, help?: string}) => unknown} */
+  /** @type {(name: string, value: unknown, options?: {note?: string | false, bad?: boolean, help?: string}) => unknown} */
   const figure = (name, value, { note, bad, help } = {}) => el("div", { title: help }, el("dt", {}, name),
     el("dd", { class: bad && "failure" }, value, note && el("small", {}, ` ${note}`)));
   /** @type {(name: string, value: number, help?: string) => unknown} */
@@ -189,6 +212,7 @@ function summary(snapshot, scope) {
         figure("Queued", queued === undefined ? "–" : whole(queued)),
         figure("Connections", links === undefined ? "–" : whole(links)),
         figure("Registrations", member ? whole(member.functions.length) : "–"),
+        member && certificates(member, monitor?.status).map(({ title, expiry }) => figure(title, timeLeft(expiry), { note: expiry > Date.now() && "left" })),
       ],
     ],
   ];
