@@ -58,7 +58,7 @@ export class View {
     this.#snapshot = new Snapshot(watch.members, watch.monitors, watch.offered);
     this.#errors = recentErrors(this.#snapshot);
     this.#history.record(this.#snapshot, Date.now());
-    await this.#problems.update(this.#snapshot, token);
+    await this.#problems.update(this.#snapshot, token, watch);
   }
 
   /**
