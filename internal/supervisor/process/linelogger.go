@@ -22,6 +22,9 @@ const (
 // properties and their own version. Python prints the message last.
 var afterCause = regexp.MustCompile(`^(\s|}$|(Node\.js|Bun) v\d)`)
 
+// colors matches a terminal's color codes, which Deno also writes to a pipe.
+var colors = regexp.MustCompile(`\x1b\[[\d;]*m`)
+
 // lineLogger logs a process's output, one record per line or stack trace. A write waits for the previous
 // one to be logged. The fields after done belong to the goroutine.
 type lineLogger struct {
@@ -120,7 +123,7 @@ func (w *lineLogger) add(data []byte) (logged bool) {
 
 func (w *lineLogger) flush() {
 	if len(w.line) > 0 {
-		text := string(bytes.ToValidUTF8(w.line, []byte("\uFFFD")))
+		text := string(bytes.ToValidUTF8(colors.ReplaceAll(w.line, nil), []byte("\uFFFD")))
 		w.logLine(text)
 		if !afterCause.MatchString(text) {
 			w.last = outputLine{text, w.writtenAt}
