@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -101,6 +102,26 @@ func hungCallsAreCounted(c *cell) {
 		c.wantJSON([]int64{now.All - before.All, now.TimedOut - before.TimedOut}, []int{1, 1})
 		return true
 	})
+}
+
+func signaturesDisagree(c *cell) {
+	old := c.addNode(settings{}, false)
+	testkit.Must(c, old.Register("repeat", func(text string) string { return text }))
+	c.awaitCatalogs()
+
+	var described []mpreg.Description
+	got := c.do(call("mpreg.describe", "repeat"))
+	testkit.Must(c, json.Unmarshal(got.Results["mpreg.describe"], &described))
+	nodes := map[int][]string{} // by the number of parameters
+	for _, d := range described {
+		nodes[len(d.Params)] = d.Nodes
+	}
+	want := map[int][]string{1: {old.Name()}, 2: {c.executingNode().Name()}}
+	if c.profile == secured && c.caller.name != "in-process" { // the access file does not let the caller list the nodes
+		want = map[int][]string{1: nil, 2: nil}
+	}
+	c.wantJSON(nodes, want)
+	c.wantResult(c.do(call("repeat", "a", 2)), "aa")
 }
 
 func rejectionsAreCounted(c *cell) {

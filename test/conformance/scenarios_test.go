@@ -147,6 +147,7 @@ var scenarios = []scenario{
 	{"oncall/errors", errorsAreCounted, "The cluster counts each error once, by kind, and keeps its message."},
 	{"oncall/hung-calls", hungCallsAreCounted, "Running calls are listed, and a timeout counts while the function still runs."},
 	{"oncall/rejections", rejectionsAreCounted, "A rejected request counts as an error of its function."},
+	{"oncall/signatures", signaturesDisagree, "`mpreg.describe` lists each version of a function with its nodes, and calls reach the one that fits."},
 }
 
 // An exclusion says why scenarios do not apply to some callers, executors or profiles.
@@ -184,7 +185,7 @@ var exclusions = []exclusion{
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only Go has the binary codec.",
 	},
 	{
-		[]string{"values/signature"},
+		[]string{"values/signature", "oncall/signatures"},
 		[]string{worker}, "The worker declares no signatures.",
 	},
 	{
