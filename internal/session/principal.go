@@ -33,6 +33,7 @@ type principal struct {
 	mayDelegate  bool             // may call on behalf of the callers of those functions
 	delegateOnly bool             // may make no other calls
 	locs         []string         // added to the locs of its offers
+	logAttrs     []any            // identify a supervised worker
 }
 
 // dialedNode is the principal of a node that this node dialed. It needs no token, because its URL
@@ -56,15 +57,20 @@ func (p *principal) forLink() *principal {
 	return &linked
 }
 
-// TokenLookup checks a token that the node issued to a supervised worker, and returns the locs that the
-// worker's functions get in addition to their own.
-type TokenLookup func(token string) (locs []string, ok bool)
+// TokenLookup checks a token that the node issued to a supervised worker, and returns its process.
+type TokenLookup func(token string) (process Process, ok bool)
+
+// A Process is a supervised worker.
+type Process struct {
+	Locs     []string // that its functions get in addition to their own
+	LogAttrs []any    // that identify it in the log
+}
 
 // authenticate returns the principal of a supervised worker.
 func (lookup TokenLookup) authenticate(token string) (*principal, *rpcerr.Error) {
-	if locs, ok := lookup(token); ok {
+	if process, ok := lookup(token); ok {
 		return &principal{
-			identity: hook.Identity{Name: "worker"}, locs: locs,
+			identity: hook.Identity{Name: "worker"}, locs: process.Locs, logAttrs: process.LogAttrs,
 			mayOffer: true, mayDelegate: true, delegateOnly: true,
 		}, nil
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/supervisor/process"
 	"github.com/mpreg/mpreg/internal/worker"
 )
@@ -44,6 +45,7 @@ type child struct {
 	publicName  string // for callers
 	pid         int    // 0 if the process could not start
 
+	launched chan struct{} // closed when the names and pid are set
 	retiring chan struct{} // closed when the role becomes retired
 	done     chan struct{} // closed when the process has ended, and its connections too
 	exit     exit          // set before done is closed
@@ -57,8 +59,9 @@ type child struct {
 func startChild(env *environment, spec *processSpec, succession *worker.Succession, as role) *child {
 	c := &child{
 		env: env, spec: spec, succession: succession, started: time.Now(), role: as,
-		retiring: make(chan struct{}), done: make(chan struct{}),
+		launched: make(chan struct{}), retiring: make(chan struct{}), done: make(chan struct{}),
 	}
+	defer close(c.launched)
 	token := env.gateway.issue(c)
 	p, err := c.start(spec.command(), token)
 	if err != nil {
@@ -79,6 +82,12 @@ func (c *child) start(cmd *exec.Cmd, token string) (*process.Process, error) {
 	c.publicName = process.PublicName(cmd)
 	cmd.Env = config.WorkerEnv(cmd.Env, c.env.gateway.url, token, node.Config.ClusterID)
 	return process.Start(cmd, node.Log.With("worker", c.name))
+}
+
+// process describes c to the session of one of its connections, which may have opened before startChild has returned.
+func (c *child) process() session.Process {
+	<-c.launched
+	return session.Process{Locs: c.spec.locs, LogAttrs: []any{"worker", c.name, "pid", c.pid}}
 }
 
 // run returns the result of [process.Process.Wait]. It ends the process if that hangs or is no longer needed.

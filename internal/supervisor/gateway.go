@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/worker"
 )
 
@@ -57,13 +58,13 @@ func (g *gateway) serveWorker(w http.ResponseWriter, r *http.Request) {
 	conn.socket, _ = r.Context().Value(socketKey{}).(net.Conn)
 	defer close(conn.closed)
 	var owner atomic.Pointer[child] // of the first valid token, without which a worker cannot register
-	g.sessions.AcceptSupervised(w, r, func(token string) ([]string, bool) {
+	g.sessions.AcceptSupervised(w, r, func(token string) (session.Process, bool) {
 		c := g.lookup(token)
 		if c == nil {
-			return nil, false
+			return session.Process{}, false
 		}
 		owner.CompareAndSwap(nil, c)
-		return c.spec.locs, owner.Load() == c && c.connections.connect(conn)
+		return c.process(), owner.Load() == c && c.connections.connect(conn)
 	}, func(w *worker.Worker) { owner.Load().register(conn, w) })
 	if c := owner.Load(); c != nil {
 		c.connections.disconnect(conn)

@@ -2,9 +2,11 @@ package supervisor_test
 
 import (
 	"context"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -77,5 +79,22 @@ func TestStatusOfMissingProgram(t *testing.T) {
 	w := p.awaitStatus("restarting", 0)
 	if w.Command != "missing" || strings.Join(w.Locs, ",") != "zone=a" || w.Crashes == 0 || w.LastExit != "fork/exec: no such file or directory" {
 		t.Errorf("got %+v", w)
+	}
+}
+
+func TestConnectionRecordsHavePID(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	w := p.next(offerF)
+	testkit.Must(t, w.Close())
+	p.log.Await(t, "worker disconnected")
+	lines := p.log.Take()
+	for _, message := range []string{"INFO worker registered functions", "INFO worker disconnected"} {
+		if !slices.ContainsFunc(lines, func(line string) bool {
+			return strings.HasPrefix(line, message) && strings.HasSuffix(line, fmt.Sprint(" pid=", w.pid))
+		}) {
+			t.Errorf("no %q with the PID %d in %q", message, w.pid, lines)
+		}
 	}
 }
