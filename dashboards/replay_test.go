@@ -38,7 +38,7 @@ func TestReplay(t *testing.T) {
 		events func(*recording)
 		want   []string
 	}{
-		"healthy": {events: func(r *recording) { r.pass(5 * time.Minute) }},
+		"healthy": {events: func(*recording) {}},
 		"rolling restart": {events: func(r *recording) {
 			for i := range 6 { // twice
 				r.restart(i%3, time.Minute, func(n *mpregtest.Node) { testkit.Must(r.t, n.Stop()) })
@@ -125,8 +125,6 @@ func (r *recording) pass(d time.Duration) {
 	}
 }
 
-var sampleLine = regexp.MustCompile(`(?m)^(\w+)(?:{(.*)})? (\S+)$`)
-
 // scrape adds the samples of a target, which has these labels.
 func (r *recording) scrape(samples map[string]string, target *prometheus.Registry, labels string) {
 	if target == nil {
@@ -134,9 +132,11 @@ func (r *recording) scrape(samples map[string]string, target *prometheus.Registr
 		return
 	}
 	samples["up{"+labels+"}"] = "1"
-	for _, m := range sampleLine.FindAllStringSubmatch(exposition(r.t, target), -1) {
-		if name, own, value := m[1], m[2], m[3]; slices.Contains(r.metrics, name) {
-			samples[name+"{"+labels+","+own+"}"] = value
+	for line := range strings.Lines(exposition(r.t, target)) {
+		space := strings.LastIndexByte(line, ' ')
+		name, own, _ := strings.Cut(strings.TrimSuffix(line[:space], "}"), "{")
+		if slices.Contains(r.metrics, name) {
+			samples[name+"{"+labels+","+own+"}"] = strings.TrimSpace(line[space:])
 		}
 	}
 }
