@@ -58,5 +58,6 @@ func TestSignatures(t *testing.T) {
 	b.sees("#signatures", "tax(float64, string) on anna, carla")
 	b.sees("#signatures", "tax(float64) on bert")
 	b.click("#actions a", "Call")
-	b.await(`[...document.querySelector("#console select")?.options ?? []].map((e) => e.text).join("; ")`, "any, as on anna, carla; any, as on bert")
+	b.await(`[...document.querySelector("#console select")?.options ?? []].map((e) => e.text).join("; ")`,
+		"any (version of anna, carla); any (version of bert)")
 }

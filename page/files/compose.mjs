@@ -1,6 +1,6 @@
 // A request of several commands, put together from the forms of their functions.
 
-import { failure, heading, requestRunner, runConsole } from "./console.mjs";
+import { failure, heading, offerSelect, requestRunner, runConsole } from "./console.mjs";
 import { el } from "./dom.mjs";
 import { argumentForm, labelled } from "./form.mjs";
 import { formatJSON } from "./json.mjs";
@@ -72,7 +72,7 @@ export function composeConsole(cluster, nodes) {
 function commandForm(fun, offers, before) {
   const earlier = [...before];
   const title = `${earlier.length + 1}. ${fun}`;
-  const locs = el("select", {}, offers.map((o, i) => el("option", { value: i }, o.locs.join(", ") || "any")));
+  const locs = offerSelect(offers);
   const fields = el("div", { class: "commands" });
   let args, signature;
   const fill = () => {

@@ -31,9 +31,12 @@ export function callConsole(cluster, nodes, name) {
   return place;
 }
 
+/** Returns a select whose value is an index into offers. Versions at the same locs are told apart by their nodes. */
+export const offerSelect = (offers) => el("select", {},
+  offers.map((o, i) => el("option", { value: i }, o.locs.join(", ") || "any", o.nodes && ` (version of ${abbreviate(o.nodes)})`)));
+
 function functionForm(cluster, nodes, name, offers) {
-  const locs = el("select", {}, offers.map((o, i) => el("option", { value: i }, o.locs.join(", ") || "any", o.nodes && `, as on ${abbreviate(o.nodes)}`)));
-  const choice = offers.some((o) => o.nodes) ? "Locs and version" : "Locs";
+  const locs = offerSelect(offers);
   const node = el("select", {}, el("option", { value: "" }, "any"), nodes().filter((m) => m.state === "alive")
     .map((m) => el("option", { value: m.id }, m.name)));
   const place = el("div");
@@ -53,7 +56,7 @@ function functionForm(cluster, nodes, name, offers) {
       return items;
     };
     place.replaceChildren(el("p", {}, offer.doc), el("p", { class: "code" }, `${name}${offer.signature}`),
-      runner("Call", [args.element, el("div", { class: "options" }, offers.length > 1 ? labelled(choice, "", locs) : null, labelled("Node", "", node))], run, nodes));
+      runner("Call", [args.element, el("div", { class: "options" }, offers.length > 1 ? labelled("Locs", "", locs) : null, labelled("Node", "", node))], run, nodes));
     place.querySelector("input, textarea, select")?.setAttribute("autofocus", "");
   };
   locs.addEventListener("change", fill);
