@@ -180,13 +180,14 @@ function groupRow({ snapshot, scope: { node } }, group, recent, prefix) {
   const problems = recent.filter((p) => p.ended === undefined);
   const everywhere = providers.size > 1 && providers.size === snapshot.live.length;
   const where = lost ? describeLoss(lost) : everywhere ? `all ${whole(providers.size)} nodes` : abbreviate([...providers].map((m) => m.name), 2);
+  const disputed = signatures.size > 1 && !problems.some((p) => p.kind === "signature"); // which has its own badge
   const href = fragment(scope.locs ? scope : { ...scope, node });
   const title = scope.fun ? el("a", { href, title: group.registration?.doc }, label) : label;
   return {
     key: group.key, name: label, problems, series: node === undefined ? scope : scope.locs ? undefined : { ...scope, node },
     figures: (node === undefined ? snapshot.measured : snapshot.monitors.get(node)?.measured) ? group.at(node) : undefined,
     heading: [title, " ", node === undefined && el("span", { class: "quiet" }, prefix, where), badges(problems),
-      signatures.size > 1 && [" ", el("span", { class: "badge", title: "Its providers disagree on its signature" }, count(signatures.size, "signature"))]],
+      disputed && [" ", el("span", { class: "badge", title: "Its providers disagree on its signature" }, count(signatures.size, "signature"))]],
   };
 }
 
