@@ -61,7 +61,7 @@ func TestProblemsEndpoint(t *testing.T) {
 		"many bytes":             {"secret", deadNode + strings.Repeat(" ", 16<<20), http.StatusRequestEntityTooLarge, "use mpreg top"},
 		"many nodes":             {"secret", `{"nodes":` + many(2000, "{}") + `}`, http.StatusRequestEntityTooLarge, ""},
 		"many values":            {"secret", `{"nodes":[{"activity":` + many(500_000, "0") + `}]}`, http.StatusRequestEntityTooLarge, ""},
-		"many histogram buckets": {"secret", `{"nodes":[{"activity":[{"took":` + many(500_000, "0") + `}]}]}`, http.StatusOK, "[]"},
+		"many histogram buckets": {"secret", `{"nodes":[{"activity":[{"took":` + many(500_000, "0") + `}]}]}`, http.StatusOK, "{}"},
 	} {
 		got := postSample(t, s, test.token, zipped(t, test.sample))
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.want) {
@@ -82,7 +82,7 @@ func TestProblemsEndpointAddsNoFacts(t *testing.T) {
 		}))
 		c.Node(1).Kill()
 		c.WaitConverged()
-		if got := postSample(t, c.Node(0).Server(), "", zipped(t, `{"nodes":[]}`)).Body.String(); got != "[]\n" {
+		if got := postSample(t, c.Node(0).Server(), "", zipped(t, `{"nodes":[]}`)).Body.String(); got != "{}\n" {
 			t.Errorf("the problems of an empty sample are %s", got)
 		}
 	})
@@ -126,7 +126,7 @@ func FuzzProblemsEndpoint(f *testing.F) {
 	f.Fuzz(func(t *testing.T, sample string) {
 		got := postSample(t, s, "", zipped(t, sample))
 		if got.Code == http.StatusOK {
-			testkit.Must(t, json.Unmarshal(got.Body.Bytes(), new([]diagnosis.Problem)))
+			testkit.Must(t, json.Unmarshal(got.Body.Bytes(), new(struct{ Problems []diagnosis.Problem })))
 		} else if got.Code != http.StatusBadRequest && got.Code != http.StatusRequestEntityTooLarge {
 			t.Errorf("got %d %s", got.Code, got.Body)
 		}

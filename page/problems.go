@@ -50,12 +50,28 @@ func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	sample.Time = time.Now() // the sample's times are those of nodes, and a browser's clock may be far off
-	problems := diagnosis.Diagnose(sample)
-	listed := append([]*diagnosis.Problem{}, problems[:min(len(problems), maxProblems)]...) // never null
+	response := reportOn(sample)
 	_ = control.SetWriteDeadline(time.Now().Add(transferTimeout))
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_ = json.NewEncoder(w).Encode(listed) // fails if the caller is gone
+	_ = json.NewEncoder(w).Encode(response) // fails if the caller is gone
+}
+
+// A report is the response of the endpoint. The UI answers its questions in the next sample.
+type report struct {
+	Problems []*diagnosis.Problem `json:"problems,omitempty"`
+	Describe []string             `json:"describe,omitempty"`
+	Witness  string               `json:"witness,omitempty"` // a node's ID
+}
+
+func reportOn(sample *diagnosis.Sample) *report {
+	problems := diagnosis.Diagnose(sample)
+	questions := diagnosis.QuestionsAbout(sample)
+	r := &report{Problems: problems[:min(len(problems), maxProblems)], Describe: questions.Describe}
+	if questions.Witness != nil {
+		r.Witness = questions.Witness.ID
+	}
+	return r
 }
 
 func reject(w http.ResponseWriter, err error) {

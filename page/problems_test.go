@@ -101,3 +101,29 @@ func TestRejectedCallsHaveNoLatency(t *testing.T) {
 		t.Errorf("the median is %s, although no call has run", median)
 	}
 }
+
+// TestSignaturesThatReadTheSame has two versions of a parameter's type, which only mpreg.describe tells apart.
+func TestSignaturesThatReadTheSame(t *testing.T) {
+	b := openFastBrowser(t)
+	current := testkit.NewServer(t, mpreg.Config{Name: "new"})
+	{
+		type order struct{ Cents int }
+		current.MustRegister("pay", func(order) {}, "shard=1")
+	}
+	page.Add(current)
+	testkit.Run(t, current)
+	old := testkit.NewServer(t, mpreg.Config{Name: "old", Peers: []string{current.URL()}})
+	{
+		type order struct{ Cents string }
+		old.MustRegister("pay", func(order) {}, "shard=2")
+	}
+	testkit.Run(t, old)
+	testkit.Acquainted(t, current, old)
+	client := testkit.Connect(t, current.URL())
+	b.open(home(current))
+	testkit.Eventually(t, "the signature is named", func() bool {
+		_, _ = client.With(mpreg.At("shard=2")).Call(t.Context(), "pay", map[string]int{"Cents": 5})
+		return b.eval(currentProblems) == "pay has a different signature at shard=2 on old"
+	})
+	b.expect(`document.querySelectorAll("#problems li").length`, "1")
+}

@@ -40,6 +40,7 @@ func decodeSample(text []byte) (*diagnosis.Sample, error) {
 	}
 	var encoded struct {
 		Nodes []json.RawMessage `json:"nodes"` // a decoded node is large, so they are counted first
+		diagnosis.FollowUp
 	}
 	if err := json.Unmarshal(text, &encoded); err != nil {
 		return nil, fmt.Errorf("invalid sample: %w", err)
@@ -47,7 +48,7 @@ func decodeSample(text []byte) (*diagnosis.Sample, error) {
 	if len(encoded.Nodes) > maxSampleNodes {
 		return nil, errTooLarge
 	}
-	sample := &diagnosis.Sample{Nodes: make([]diagnosis.Node, len(encoded.Nodes))}
+	sample := &diagnosis.Sample{Nodes: make([]diagnosis.Node, len(encoded.Nodes)), FollowUp: encoded.FollowUp}
 	for i, node := range encoded.Nodes {
 		if err := json.Unmarshal(node, &sample.Nodes[i]); err != nil {
 			return nil, fmt.Errorf("invalid sample: %w", err)

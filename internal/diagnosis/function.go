@@ -70,7 +70,8 @@ type function struct {
 	name      string
 	shards    []*shard // sorted by label
 	providers []provider
-	errors    []*RecentError // newest first
+	errors    []*RecentError      // newest first
+	described []mpreg.Description // if it was asked for
 
 	byLocs map[string]*shard
 }
@@ -127,7 +128,7 @@ func functionsOf(s *Sample) []*function {
 	byName := make(map[string]*function)
 	named := func(name string) *function {
 		if byName[name] == nil {
-			byName[name] = &function{name: name, byLocs: make(map[string]*shard)}
+			byName[name] = &function{name: name, described: s.Descriptions[name], byLocs: make(map[string]*shard)}
 		}
 		return byName[name]
 	}

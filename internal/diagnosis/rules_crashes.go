@@ -10,15 +10,20 @@ import (
 )
 
 // nodeCrashLoop finds the nodes that keep crashing, whether or not they are up at the moment.
-func nodeCrashLoop(nodes []*Node) *Problem {
-	nodes = filter(nodes, func(n *Node) bool { return n.Member.RecentCrashes >= CrashLoopCrashes })
+func nodeCrashLoop(s *Sample, nodes []*Node) *Problem {
+	witnessed := make(map[string]int)
+	for i := range s.Witnessed {
+		witnessed[s.Witnessed[i].ID] = s.Witnessed[i].RecentCrashes
+	}
+	crashes := func(n *Node) int { return max(n.Member.RecentCrashes, witnessed[n.Member.ID]) }
+	nodes = filter(nodes, func(n *Node) bool { return crashes(n) >= CrashLoopCrashes })
 	if len(nodes) == 0 {
 		return nil
 	}
-	worst := slices.MaxFunc(nodes, func(a, b *Node) int { return cmp.Compare(a.Member.RecentCrashes, b.Member.RecentCrashes) })
+	worst := slices.MaxFunc(nodes, func(a, b *Node) int { return cmp.Compare(crashes(a), crashes(b)) })
 	p := stateProblem(NodeCrashLoop, "in a crash loop", nodes)
 	p.Critical = true
-	p.Detail = fmt.Sprintf("%s crashed %d times in the last %s.", worst.Member.Name, worst.Member.RecentCrashes, duration(CrashLoopWindow))
+	p.Detail = fmt.Sprintf("%s crashed %d times in the last %s.", worst.Member.Name, crashes(worst), duration(CrashLoopWindow))
 	if worst.Status.UptimeSeconds > 0 {
 		p.Detail += " It has been up for " + age(milliseconds(1e3*worst.Status.UptimeSeconds)) + "."
 	}

@@ -157,7 +157,9 @@ func (f *function) rejected() *Problem {
 		return nil
 	}
 	found.kind, found.predicate, found.quotes = Rejected, "rejects calls", (*RecentError).isRejection
-	return f.problem(cmp.Or(f.signatureMismatch(found), found))
+	p := f.problem(cmp.Or(f.signatureMismatch(found), found))
+	p.Key = f.key(Rejected) // it is the same problem once its cause is known
+	return p
 }
 
 // callerErrors starts a finding if one kind of error is frequent at the function or at one of its shards.

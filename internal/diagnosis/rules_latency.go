@@ -42,15 +42,16 @@ func (f *function) slow() *Problem {
 	}
 	found := &finding{kind: Slow, predicate: "is slow"}
 	elsewhere := "at its other locs"
-	if c.compare(byShard) {
+	switch {
+	case c.compare(byShard):
 		found.shards = f.shardsWhere(func(s *shard) bool { return c.isSlow(&s.total) })
 		for _, s := range found.shards {
 			found.nodes = append(found.nodes, s.nodesWhere(func(x *Figures) bool { return c.median(x) > 0 })...)
 		}
-	} else if c.compare(slices.Collect(maps.Values(f.onNode))) {
+	case c.compare(slices.Collect(maps.Values(f.onNode))):
 		found.nodes = f.nodesWhere(c.isSlow)
 		elsewhere = "on its other nodes"
-	} else {
+	default:
 		return nil
 	}
 	found.detail = c.describe(elsewhere)

@@ -21,7 +21,7 @@ func nodeProblems(s *Sample, functions []*function) []*Problem {
 	slices.SortStableFunc(nodes, func(a, b *Node) int { return a.Member.Since.Compare(b.Member.Since) })
 	states := []*Problem{dead(s, nodes, functions), suspect(s, nodes), notResponding(nodes)}
 	live := filter(nodes, (*Node).Live)
-	return slices.Concat([]*Problem{nodeCrashLoop(nodes)}, states, workerCrashLoops(s, live), certificateProblems(s, live))
+	return slices.Concat([]*Problem{nodeCrashLoop(s, nodes)}, states, workerCrashLoops(s, live), certificateProblems(s, live))
 }
 
 func inState(nodes []*Node, state mpreg.MemberState) []*Node {

@@ -16,10 +16,49 @@ import (
 
 // signatures returns the function's providers by signature. It omits those that declare none.
 func (f *function) signatures() map[string][]provider {
+	if all := f.bySignatureText(); len(all) != 1 {
+		return all
+	}
+	return f.byParameterTypes()
+}
+
+func (f *function) bySignatureText() map[string][]provider {
 	all := make(map[string][]provider)
 	for _, p := range f.providers {
 		if p.Signature != "" {
 			all[p.Signature] = append(all[p.Signature], p)
+		}
+	}
+	return all
+}
+
+// byParameterTypes groups providers whose signatures read the same, as "(main.Order) int" does whatever the fields
+// of Order are. It omits those that have not been described.
+func (f *function) byParameterTypes() map[string][]provider {
+	variants := make(map[string]string)          // names by schemas
+	byLocs := make(map[string]map[string]string) // names by locs and node; the node is empty if all agree
+	for i := range f.described {
+		d := &f.described[i]
+		schemas := fmt.Sprintf("%s %s", d.Params, d.Keywords)
+		if variants[schemas] == "" {
+			variants[schemas] = fmt.Sprintf("%.200s with parameter types #%d", d.Signature, len(variants)+1)
+		}
+		name, locs := variants[schemas], Key("", d.Locs)
+		if byLocs[locs] == nil {
+			byLocs[locs] = make(map[string]string)
+		}
+		if len(d.Nodes) == 0 {
+			byLocs[locs][""] = name
+		}
+		for _, node := range d.Nodes {
+			byLocs[locs][node] = name
+		}
+	}
+	all := make(map[string][]provider)
+	for _, p := range f.providers {
+		byNode := byLocs[Key("", p.Locs)]
+		if name := cmp.Or(byNode[p.node.Member.Name], byNode[""]); name != "" {
+			all[name] = append(all[name], p)
 		}
 	}
 	return all

@@ -8,10 +8,12 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// A Sample is what the nodes of a cluster report at one time. The web UI sends its nodes as JSON.
+// A Sample is what the nodes of a cluster report at one time. The web UI sends its nodes and follow-up as JSON.
 type Sample struct {
 	Time  time.Time
 	Nodes []Node
+
+	FollowUp
 
 	// Partial is set if Nodes lacks some members of the cluster.
 	Partial bool

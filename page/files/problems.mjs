@@ -4,12 +4,13 @@
 import { el, show } from "./dom.mjs";
 import { clock } from "./format.mjs";
 import { isBeingRead } from "./patch.mjs";
-import { findProblems } from "./sample.mjs";
+import { findProblems, followUp } from "./sample.mjs";
 import { fragment } from "./scope.mjs";
 
-/** @import { Finding } from "./sample.mjs" */
+/** @import { Finding, FollowUp, Report } from "./sample.mjs" */
 /** @import { Scope } from "./scope.mjs" */
 /** @import { Group, Snapshot } from "./snapshot.mjs" */
+/** @import { Watch } from "./watch.mjs" */
 
 /**
  * @typedef {object} Location
@@ -30,6 +31,9 @@ export class ProblemList {
   entries = [];
   /** @type {string | undefined} why the list is not current */
   failure;
+  /** @type {FollowUp} */
+  #answers = {};
+  #asking = false;
 
   /** @param {HTMLElement} container */
   constructor(container) { this.#container = container; }
@@ -40,16 +44,31 @@ export class ProblemList {
   /**
    * Takes in the problems of a snapshot.
    * @param {Snapshot} snapshot
-   * @param {string} [token]
+   * @param {string | undefined} token
+   * @param {Watch} watch
    */
-  async update(snapshot, token) {
+  async update(snapshot, token, watch) {
     try {
-      const findings = snapshot.members.length > 0 ? await findProblems(snapshot, token) : [];
+      const report = snapshot.members.length > 0 ? await findProblems(snapshot, this.#answers, token) : {};
       const now = Date.now();
-      this.#record(findings.map((finding) => locate(finding, snapshot, now)), now);
+      this.#record((report.problems ?? []).map((finding) => locate(finding, snapshot, now)), now);
       this.failure = undefined;
+      if (!this.#asking) void this.#followUp(report, watch); // a slow node must not delay the list
     } catch (e) {
       this.failure = `The list is not current: ${/** @type {Error} */ (e).message}`;
+    }
+  }
+
+  /**
+   * @param {Report} report
+   * @param {Watch} watch
+   */
+  async #followUp(report, watch) {
+    this.#asking = true;
+    try {
+      this.#answers = await followUp(report, watch);
+    } finally {
+      this.#asking = false;
     }
   }
 

@@ -7,6 +7,7 @@ import { reachable } from "./watch.mjs";
 
 /** @import { Activity, Counts, Monitor } from "./monitor.mjs" */
 /** @import { Member, Snapshot } from "./snapshot.mjs" */
+/** @import { Watch } from "./watch.mjs" */
 
 /**
  * A problem as the node returns it.
@@ -23,24 +24,53 @@ import { reachable } from "./watch.mjs";
  * @property {boolean} [quotes] whether it can have a message
  */
 
+/**
+ * @typedef {object} Report
+ * @property {Finding[]} [problems] the most urgent first
+ * @property {string[]} [describe] the functions whose descriptions are wanted
+ * @property {string} [witness] the ID of the node whose list of members is wanted
+ */
+
+/** @typedef {{id: string, recent_crashes?: number}} Crashes */
+/** @typedef {{descriptions?: Record<string, unknown>, witnessed?: Crashes[]}} FollowUp */
+
 const endpoint = new URL("problems", import.meta.url);
 const timeoutMS = 5000;
 
 /**
- * Returns the problems of a snapshot, the most urgent first.
+ * Returns the problems of a snapshot, and the questions that it raises.
  * @param {Snapshot} snapshot
+ * @param {FollowUp} answers to the previous questions
  * @param {string} [token]
- * @returns {Promise<Finding[]>}
+ * @returns {Promise<Report>}
  */
-export async function findProblems({ members, monitors }, token) {
+export async function findProblems({ members, monitors }, answers, token) {
   const nodes = members.map((member) => node(member, monitors.get(member.id)));
-  const text = JSON.stringify({ nodes }, (_, value) => (typeof value === "bigint" ? Number(value) : value));
+  const text = JSON.stringify({ nodes, ...answers }, (_, value) => (typeof value === "bigint" ? Number(value) : value));
   const body = await new Response(new Blob([text]).stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer();
   const headers = { "Content-Type": "application/gzip", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(endpoint, { method: "POST", headers, body, signal: AbortSignal.timeout(timeoutMS) });
   if (response.ok) return response.json();
   const plain = response.headers.get("Content-Type")?.startsWith("text/plain"); // a proxy may send a page
   throw new Error(plain ? (await response.text()).trim() : `HTTP ${response.status}`);
+}
+
+/**
+ * Answers the questions of a report. One that fails leaves a problem less exact.
+ * @param {Report} report
+ * @param {Watch} watch
+ * @returns {Promise<FollowUp>}
+ */
+export async function followUp({ describe = [], witness }, watch) {
+  /** @type {(id: string, fun: string, ...args: unknown[]) => Promise<unknown>} */
+  const ask = (id, fun, ...args) => watch.client(id, { timeout: timeoutMS }).call(fun, ...args).catch(() => []);
+  const members = /** @type {Crashes[]} */ (witness ? await ask(witness, "mpreg.peers") : []);
+  const descriptions = new Map();
+  for (const name of describe) descriptions.set(name, await ask(watch.entry.id, "mpreg.describe", name));
+  return {
+    witnessed: members.filter((m) => m.recent_crashes).map(({ id, recent_crashes }) => ({ id, recent_crashes })),
+    descriptions: Object.fromEntries(descriptions),
+  };
 }
 
 /**

@@ -29,13 +29,13 @@ func (d *denials) find(nodes []string, function string) error {
 	return nil
 }
 
-func (d *denials) add(e *mpreg.Error) {
+func (d *denials) add(function string, e *mpreg.Error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.errors == nil {
 		d.errors = make(map[denial]error)
 	}
-	d.errors[denial{e.Node, e.Function}] = e
+	d.errors[denial{e.Node, function}] = e
 }
 
 func isDenial(err error) bool {
@@ -57,7 +57,7 @@ func call[T any](ctx context.Context, r route, function string, args ...any) (re
 	}
 	result, err = mpreg.Call[T](ctx, r.client, function, args...)
 	if e, ok := errors.AsType[*mpreg.Error](err); ok && isDenial(e) {
-		r.denials.add(e)
+		r.denials.add(function, e)
 	}
 	return result, err
 }

@@ -24,6 +24,7 @@ type Survey struct {
 
 	previous map[string]reading // by node ID
 	denials  denials
+	blind    error // the denial of the list of members
 }
 
 // A reading is what a survey keeps of a node for the next sample.
@@ -36,7 +37,13 @@ type reading struct {
 
 // Sample asks the cluster. It fails only if it cannot list the members; see [diagnosis.Node.Failure].
 func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
+	if s.blind != nil {
+		return nil, s.blind
+	}
 	members, err := mpreg.Call[[]mpreg.Member](ctx, s.Client.With(mpreg.Timeout(s.Timeout)), "mpreg.peers")
+	if isDenial(err) {
+		s.blind = err
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +59,7 @@ func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
 		}
 		slots <- struct{}{}
 		asking.Go(func() {
-			readings[i].update(n, s.ask(ctx, n, members[0].Name))
+			readings[i].update(n, s.ask(ctx, n, s.routeTo(&n.Member, &members[0])))
 			<-slots
 		})
 		if i == 0 {
@@ -65,7 +72,25 @@ func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
 		s.previous[sample.Nodes[i].Member.ID] = readings[i]
 	}
 	sample.Time = time.Now()
+	s.followUp(ctx, sample, &members[0])
 	return sample, ctx.Err()
+}
+
+// followUp answers the questions that a sample raises. One that fails leaves a problem less exact.
+func (s *Survey) followUp(ctx context.Context, sample *diagnosis.Sample, entry *mpreg.Member) {
+	questions := diagnosis.QuestionsAbout(sample)
+	if questions.Witness != nil {
+		sample.Witnessed, _ = call[[]mpreg.Member](ctx, s.routeTo(questions.Witness, entry), "mpreg.peers")
+	}
+	sample.Descriptions = make(map[string][]mpreg.Description)
+	for _, name := range questions.Describe {
+		sample.Descriptions[name], _ = call[[]mpreg.Description](ctx, s.routeTo(entry, entry), "mpreg.describe", name)
+	}
+}
+
+func (s *Survey) routeTo(node, entry *mpreg.Member) route {
+	client := s.Client.With(mpreg.OnNode(node.ID), mpreg.Timeout(s.Timeout))
+	return route{client: client, nodes: []string{entry.Name, node.Name}, denials: &s.denials}
 }
 
 // selected returns the members and functions that the survey is about.
@@ -88,10 +113,8 @@ type outcome struct {
 	err error
 }
 
-// ask fills in the responses of a node, which it reaches through the node named entry.
-func (s *Survey) ask(ctx context.Context, n *diagnosis.Node, entry string) outcome {
-	client := s.Client.With(mpreg.OnNode(n.Member.ID), mpreg.Timeout(s.Timeout))
-	node := route{client: client, nodes: []string{entry, n.Member.Name}, denials: &s.denials}
+// ask fills in the responses of a node.
+func (s *Survey) ask(ctx context.Context, n *diagnosis.Node, node route) outcome {
 	var err error
 	if n.Status, err = call[mpreg.Status](ctx, node, "mpreg.status"); err != nil {
 		return outcome{err: err}
