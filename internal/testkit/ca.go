@@ -31,7 +31,7 @@ func NewCA(t testing.TB) *CA {
 	t.Helper()
 	ca := &CA{t: t, dir: t.TempDir()}
 	ca.File = filepath.Join(ca.dir, "ca.pem")
-	ca.cert, ca.key = ca.make("CA", ca.File, "")
+	ca.cert, ca.key = ca.make("CA", ca.File, "", time.Now().Add(time.Hour))
 	return ca
 }
 
@@ -39,8 +39,14 @@ func NewCA(t testing.TB) *CA {
 // for the same name.
 func (ca *CA) Issue(name string) (cert, key string) {
 	ca.t.Helper()
+	return ca.IssueUntil(name, time.Now().Add(time.Hour))
+}
+
+// IssueUntil is [CA.Issue] with another expiry than in an hour.
+func (ca *CA) IssueUntil(name string, expiry time.Time) (cert, key string) {
+	ca.t.Helper()
 	cert, key = filepath.Join(ca.dir, name+".pem"), filepath.Join(ca.dir, name+"-key.pem")
-	ca.make(name, cert, key)
+	ca.make(name, cert, key, expiry)
 	return cert, key
 }
 
@@ -52,7 +58,7 @@ func (ca *CA) Trusted() *tls.Config {
 }
 
 // make writes a certificate to a file, and the private key to another one if that has a name.
-func (ca *CA) make(name, cert, keyFile string) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (ca *CA) make(name, cert, keyFile string, expiry time.Time) (*x509.Certificate, *ecdsa.PrivateKey) {
 	ca.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	Must(ca.t, err)
@@ -60,7 +66,7 @@ func (ca *CA) make(name, cert, keyFile string) (*x509.Certificate, *ecdsa.Privat
 		SerialNumber: big.NewInt(time.Now().UnixNano()),
 		Subject:      pkix.Name{CommonName: name},
 		NotBefore:    time.Now().Add(-time.Hour),
-		NotAfter:     time.Now().Add(time.Hour),
+		NotAfter:     expiry,
 		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA:         ca.cert == nil, BasicConstraintsValid: true,
 	}
