@@ -51,6 +51,7 @@ func TestReplay(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			var r *recording
 			synctest.Test(t, func(t *testing.T) {
 				r = record(t)
