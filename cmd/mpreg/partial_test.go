@@ -17,7 +17,6 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // fanOutFunctions registers "size", which works at one shard and fails at another, and "zeros".
@@ -85,12 +84,30 @@ func TestCallEach(t *testing.T) {
 	}
 }
 
+// loseShard has a worker offer a shard of a function, and exit.
+func loseShard(t *testing.T, url, function, shard string) {
+	t.Helper()
+	ws, response, err := websocket.DefaultDialer.DialContext(t.Context(), url, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	defer ws.Close()
+	hello := fmt.Sprintf(`{"what":"HELLO","offers":[{"fun":%q,"locs":[%q]}]}`, function, shard)
+	for _, notice := range []string{hello, `{"what":"GOODBYE"}`} {
+		if err := ws.WriteMessage(websocket.TextMessage, []byte(`{"role":"server","u":"h","server":`+notice+`}`)); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := ws.ReadMessage(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // TestEachReportsLostShard checks that neither --each nor ?each= passes a partial answer off as a whole one.
 func TestEachReportsLostShard(t *testing.T) {
 	url := startNode(t, fanOutFunctions)
-	w := testkit.DialWorker(t, url, websocket.Dialer{})
-	w.Register(`{"fun":"size","locs":["shard=a2"]}`)
-	w.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	loseShard(t, url, "size", "shard=a2")
 
 	got := execute(t.Context(), "", "call", "size", "--each", "shard=a*", "--url", url, "-o", "json")
 	if got.status != exitOK || got.out != "[7]\n" || !strings.Contains(got.err, "incomplete result") || !strings.Contains(got.err, "shard=a2") {
@@ -98,10 +115,14 @@ func TestEachReportsLostShard(t *testing.T) {
 	}
 
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+url[len("ws"):]+"/call/size?each=shard=a*", nil)
-	testkit.Must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	request.Close = true
 	response, err := http.DefaultClient.Do(request)
-	testkit.Must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	defer response.Body.Close()
 	const want = `{"count":1,"commands":{"size":["shard=a2"]}}`
 	if header := response.Header.Get("Mpreg-Left-Out"); response.StatusCode != http.StatusOK || header != want {
