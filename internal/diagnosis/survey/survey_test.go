@@ -74,7 +74,7 @@ func TestHealthyCluster(t *testing.T) {
 		for range 8 {
 			repeat(t, 0, func() { check(client.Call(t.Context(), "report")) })
 		}
-		repeat(t, 50*time.Millisecond, func() {
+		repeat(t, 200*time.Millisecond, func() {
 			r := mpreg.NewRequest()
 			r.Add("search").AtEach("shard=*")
 			check(client.Do(t.Context(), r))
