@@ -3,6 +3,7 @@ package mpreg_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -43,6 +44,26 @@ func TestPeersFromAFunction(t *testing.T) {
 		}
 		if n := calls.Load(); n < 10 || n > 15 {
 			t.Errorf("%d calls in 5 minutes", n)
+		}
+	})
+}
+
+// TestSeedThatReturns checks that the status drops a seed's error once the seed has connected on its own.
+func TestSeedThatReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(i int, cfg *mpreg.Config) {
+			cfg.Peers = []string{fmt.Sprint("ws://node-", 1-i)}
+		}))
+		seed := func() mpreg.Seed { return c.Node(1).Server().Status().Seeds[0] }
+		testkit.Must(t, c.Node(0).Stop())
+		testkit.Pass(time.Minute)
+		if got := seed(); got.Error == "" {
+			t.Errorf("while the seed is down: %+v", got)
+		}
+		c.Node(0).Restart()
+		c.WaitConverged()
+		if got := seed(); got.Error != "" || got.Node != c.Node(0).Server().ID() {
+			t.Errorf("after its restart: %+v", got)
 		}
 	})
 }
