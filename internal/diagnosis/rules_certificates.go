@@ -42,17 +42,18 @@ func certificateProblems(s *Sample, nodes []*Node) []*Problem {
 				}
 			}
 			if len(affected) > 0 {
-				problems = append(problems, certificateProblem(role.name, role.effect, affected, s.Time, slices.MinFunc(expiries, time.Time.Compare)))
+				problems = append(problems, certificateProblem(role.name, role.effect, affected, s.Time, expiries))
 			}
 		}
 	}
 	return problems
 }
 
-func certificateProblem(name, effect string, nodes []*Node, now, expiry time.Time) *Problem {
+func certificateProblem(name, effect string, nodes []*Node, now time.Time, expiries []time.Time) *Problem {
+	expiry := slices.MinFunc(expiries, time.Time.Compare)
 	subject := "It"
 	if len(nodes) > 1 {
-		subject = "The first"
+		subject = "The first, that of " + nodes[slices.Index(expiries, expiry)].Member.Name + ","
 	}
 	date := expiry.UTC().Format("2006-01-02 15:04 UTC")
 	p := &Problem{Kind: Certificate, Critical: !now.Before(expiry)}

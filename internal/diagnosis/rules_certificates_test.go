@@ -26,7 +26,7 @@ func TestCertificates(t *testing.T) {
 		"several nodes and roles": {
 			[]node{gossiped("a", "ca", -day, 3*day), gossiped("b", "node", -day, 0), gossiped("c", "node", -day, -time.Hour)},
 			[]string{
-				"critical: The certificate of b, c has expired. The first expired 1 h ago, at 2030-03-01 11:00 UTC. " +
+				"critical: The certificate of b, c has expired. The first, that of c, expired 1 h ago, at 2030-03-01 11:00 UTC. " +
 					"Clients and nodes cannot open new connections there.",
 				"warning: The CA certificate of a expires soon. It expires in 3 days, at 2030-03-04 12:00 UTC.",
 			},
