@@ -94,6 +94,8 @@ func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 	switch {
 	case strings.Contains(e.Message, "client certificate"):
 		return "pass a client certificate with --tls-cert and --tls-key; mpreg cert --client NAME creates one in the CA's directory"
+	case t.sendsJWT():
+		return "the node's log says why it rejected this JWT, such as its expiry, issuer or audience"
 	case t.implied != nil && t.Token != "" && t.Token == t.implied.Token:
 		return "check the token for context " + t.Context
 	case t.Token != "":
@@ -103,6 +105,12 @@ func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 			t.TokenFile, quoted(t.TokenFile))
 	}
 	return "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"
+}
+
+// sendsJWT reports whether the token looks like a JWT: three parts, of which the first is a JSON object in base64.
+func (c *credentials) sendsJWT() bool {
+	token, _ := c.firstToken() // an unreadable file has an error of its own
+	return strings.HasPrefix(token, "eyJ") && strings.Count(token, ".") == 2
 }
 
 // unquotedString matches the error for a whole argument that reads as JSON although a string was meant.

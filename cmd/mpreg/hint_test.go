@@ -46,6 +46,8 @@ func TestHint(t *testing.T) {
 		{"no token", plain, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no}, "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"},
 		{"wrong token", target{credentials: credentials{Token: "t", TokenFile: "f"}}, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no},
 			"check the token in --token or MPREG_TOKEN"},
+		{"a JWT", target{credentials: credentials{Token: "eyJh.eyJi.c2ln"}}, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no},
+			"the node's log says why it rejected this JWT, such as its expiry, issuer or audience"},
 		{"wrong token of a file", target{credentials: credentials{TokenFile: "my file"}}, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: no},
 			"check the token in my file; if the node has an access file, it must list the output of mpreg token --hash 'my file'"},
 		{"a function was refused", plain, false, mpreg.Error{Code: mpreg.Unauthenticated, Executed: yes}, ""},
