@@ -135,6 +135,8 @@ type examination struct {
 	tls   *tls.Config
 	url   *url.URL
 	steps []finding
+
+	nodeVersion string // of the library; empty if the node is old, or the caller may not read its status
 }
 
 // run takes the steps in the order in which a client depends on them.
@@ -289,6 +291,7 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 		}
 		return "", do, err
 	}
+	x.nodeVersion = s.MpregVersion
 	if s.State == "draining" {
 		do = "the node is shutting down; use another node"
 	}

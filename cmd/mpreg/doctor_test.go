@@ -71,13 +71,20 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
-// TestDoctorVersion asks a node as mpreg serve starts it, which has metrics.
+// TestDoctorVersion asks a node without metrics, and one whose caller may read nothing else.
 func TestDoctorVersion(t *testing.T) {
-	url, stop := serve(t, "--port", "0", "--log-level", "error")
+	file := filepath.Join(t.TempDir(), "access.toml")
+	rules := fmt.Appendf(nil, "[[caller]]\nname = \"t\"\ntoken = \"sha256:%x\"\ncall = [\"GET /metrics\"]\n", sha256.Sum256([]byte("t")))
+	if err := os.WriteFile(file, rules, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	url, stop := serve(t, "--port", "0", "--log-level", "error", "--access", file)
 	defer stop()
-	_, all := examine(t, exitOK, "--url", url)
-	if found, want := all[0].Steps[3].Found, version()+"; CLI version: "+version(); found != want {
-		t.Errorf("%q, want %q", found, want)
+	for _, args := range [][]string{{"--url", startNode(t, nil)}, {"--url", url, "--token", "t"}} {
+		_, all := examine(t, exitOK, args...)
+		if found, want := all[0].Steps[3].Found, version()+"; CLI version: "+version(); found != want {
+			t.Errorf("%q: %q, want %q", args, found, want)
+		}
 	}
 }
 

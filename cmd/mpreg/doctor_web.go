@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// What mpreg.status does not say, a node says by HTTP: its version stands in
-// its metrics, and its clock in the head of every answer.
+// HTTP reveals what mpreg.status does not: a node's clock is in the header of every response, and an older
+// node's version is in its metrics.
 
 const (
 	mostMetrics = 16 << 20         // bytes that are searched for the version
@@ -30,12 +30,15 @@ const (
 var built = regexp.MustCompile(`^mpreg_info\{.*\bversion="([^"]*)"`)
 
 func (x *examination) version(ctx context.Context) (found, do string, err error) {
+	ours := "CLI version: " + version()
+	if x.nodeVersion != "" {
+		return x.nodeVersion + "; " + ours, "", nil
+	}
 	response, err := x.get(ctx, "/metrics")
 	if err != nil {
 		return "", "", err
 	}
 	defer response.Body.Close()
-	ours := "CLI version: " + version()
 	lines := bufio.NewScanner(io.LimitReader(response.Body, mostMetrics))
 	for response.StatusCode == http.StatusOK && lines.Scan() {
 		if match := built.FindStringSubmatch(lines.Text()); match != nil {
@@ -55,7 +58,7 @@ func (x *examination) version(ctx context.Context) (found, do string, err error)
 // clock compares the node's clock with this machine's.
 func (x *examination) clock(ctx context.Context) (found, do string, err error) {
 	before := time.Now()
-	response, err := x.get(ctx, "/metrics")
+	response, err := x.get(ctx, "/healthz") // needs no permission, so it leaves no refusal in the audit log
 	if err != nil {
 		return "", "", err
 	}
