@@ -80,11 +80,25 @@ func (f *function) unroutable() *Problem {
 		return nil
 	}
 	errors := sum(shards).Unroutable
-	return f.problem(&finding{
+	found := &finding{
 		kind: Unroutable, predicate: "is unroutable", shards: shards, quotes: (*RecentError).isUnroutable,
 		critical: len(f.providers) > 0 && errors >= CriticalErrorShare*f.total.Calls(),
 		detail:   rate(errors) + " calls/s find no provider.",
-	})
+	}
+	if f.provides(shards) { // the rates still cover the time before it returned
+		found.predicate, found.critical = "was unroutable", false
+		found.detail = fmt.Sprintf("It has a provider now. In the last %s, %s calls/s found none.", duration(RateWindow), rate(errors))
+	}
+	return f.problem(found)
+}
+
+// provides reports whether each of the shards has a provider.
+func (f *function) provides(shards []*shard) bool {
+	registered := make(map[string]bool, len(f.providers))
+	for _, p := range f.providers {
+		registered[Key("", p.Locs)] = true
+	}
+	return !slices.ContainsFunc(shards, func(s *shard) bool { return s.total.Runs == 0 && !registered[Key("", s.locs)] })
 }
 
 // failing finds errors of the function itself, even if retries hide them from callers.

@@ -56,6 +56,10 @@ func TestErrors(t *testing.T) {
 			[]node{alive("a", activity{Name: "pay", Took: took(20, us12), Failed: 20, Errors: 20, Rejected: 20})},
 			[]string{"critical: pay rejects calls. 20 calls/s, 100% of all its calls."},
 		},
+		"a provider that has returned": {
+			[]node{alive("a", ran("pay", 1, us12, "eu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
+			[]string{"warning: pay was unroutable at eu. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
+		},
 		"wrong locs": {
 			[]node{alive("a", ran("pay", 9, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 1, Unroutable: 1})},
 			[]string{"warning: pay is unroutable at mars. 1.0 calls/s find no provider."},
