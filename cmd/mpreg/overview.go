@@ -129,12 +129,12 @@ func look(ctx context.Context, s *survey.Survey) (*overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	return overviewOf(sample, s.Function), nil
+	return overviewOf(s.Latest(sample), symptomsOf(sample), s.Function), nil
 }
 
 // overviewOf lays out a sample, which is of one function unless that is empty.
-func overviewOf(sample *diagnosis.Sample, function string) *overview {
-	o := &overview{Time: sample.Time, Function: function, Problems: symptomsOf(sample), Nodes: []nodeLoad{}, Recent: sample.RecentErrors()}
+func overviewOf(sample *diagnosis.Sample, problems []symptom, function string) *overview {
+	o := &overview{Time: sample.Time, Function: function, Problems: problems, Nodes: []nodeLoad{}, Recent: sample.RecentErrors()}
 	registrations := make(loads)
 	for i := range sample.Nodes {
 		if n := &sample.Nodes[i]; n.Member.State == mpreg.MemberLeft || !sample.Replaced(n) {

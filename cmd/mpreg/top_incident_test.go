@@ -170,3 +170,51 @@ func TestTopShowsHungFunction(t *testing.T) {
 		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +12 +1\ds$`)
 	})
 }
+
+// TestRarelyCalledFunction checks that top and doctor list a failing function also between its calls.
+func TestRarelyCalledFunction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("rare", func() error { return errors.New("disk error") })
+		client := node.Client()
+		start := time.Now()
+		list, err := observe(t.Context(), &survey.Survey{Client: client})
+		if err != nil || len(list) > 0 || time.Since(start) > time.Second { // simulated time
+			t.Errorf("doctor of a healthy node: %+v, %v after %v", list, err, time.Since(start))
+		}
+
+		var calls sync.WaitGroup
+		t.Cleanup(calls.Wait)
+		calls.Go(func() {
+			for ticks := time.Tick(4100 * time.Millisecond); tick(t.Context(), ticks); {
+				_, _ = client.Call(t.Context(), "rare")
+			}
+		})
+		wantCritical := func(who string, list []symptom) {
+			if len(list) != 1 || list[0].Severity != "critical" || list[0].Function != "rare" {
+				t.Errorf("%s after %v: %+v", who, time.Since(start), list)
+			}
+		}
+		s := &survey.Survey{Client: client}
+		idle := 0
+		for i := range 12 {
+			o, err := look(t.Context(), s)
+			must(t, err)
+			if i > 2 {
+				wantCritical("top", o.Problems)
+			}
+			if i > 2 && o.Failed == 0 {
+				idle++
+			}
+			<-time.After(2 * time.Second)
+		}
+		if idle == 0 {
+			t.Error("top's figures cover more than the last interval")
+		}
+		for range 5 {
+			list, err := observe(t.Context(), &survey.Survey{Client: client})
+			must(t, err)
+			wantCritical("doctor", list)
+		}
+	})
+}

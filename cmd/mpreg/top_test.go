@@ -27,11 +27,12 @@ func TestOverview(t *testing.T) {
 			Status: mpreg.Status{Cluster: "shop", InFlight: 3, Links: 5}, Activity: activity, Increase: activity, Seconds: 2,
 		}
 	}
-	o := overviewOf(&diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
+	sample := &diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
 		counted("anna", offers, 40, 3), counted("bert", offers[:1], 100, 0),
 		{Member: mpreg.Member{Name: "carla", State: "dead", Functions: offers, Since: now.Add(-time.Minute)}},
 		{Member: mpreg.Member{Name: "dora", State: "alive"}, Failure: "no link", Failures: 2},
-	}}, "")
+	}}
+	o := overviewOf(sample, symptomsOf(sample), "")
 	o.sort("calls")
 	want := `shop · 3 alive, 1 dead · 70 calls/s, 1.5 errors/s · 03:00:00
 

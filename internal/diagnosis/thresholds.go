@@ -8,6 +8,10 @@ import (
 
 // The thresholds of the rules. A test of dashboards/alerts.yml checks that the alerts use the same.
 const (
+	// RateWindow is the time that rates cover, so that a function that is rarely called stays listed between calls.
+	// The web UI measures its own over the same time.
+	RateWindow = 10 * time.Second
+
 	// ErrorShare is the share of calls that must fail, time out or be rejected to make a problem.
 	ErrorShare = 0.01
 	// CriticalErrorShare makes such a problem critical.

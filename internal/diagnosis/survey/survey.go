@@ -15,7 +15,7 @@ import (
 // askedAtOnce bounds the nodes that are asked at a time.
 const askedAtOnce = 16
 
-// A Survey takes samples, and derives their rates from the previous one. It is not safe for concurrent use.
+// A Survey takes samples, and derives their rates from earlier ones. It is not safe for concurrent use.
 type Survey struct {
 	Client   *mpreg.Client
 	Timeout  time.Duration // for each call
@@ -27,15 +27,8 @@ type Survey struct {
 	blind    error // the denial of the list of members
 }
 
-// A reading is what a survey keeps of a node for the next sample.
-type reading struct {
-	at         time.Time // of the last response; zero if there was none
-	activity   []mpreg.Activity
-	cpuSeconds float64
-	failures   int // since then
-}
-
-// Sample asks the cluster. It fails only if it cannot list the members; see [diagnosis.Node.Failure].
+// Sample asks the cluster. Its rates cover [diagnosis.RateWindow], or the time since the previous sample if that is
+// longer. It fails only if it cannot list the members; see [diagnosis.Node.Failure].
 func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
 	if s.blind != nil {
 		return nil, s.blind
@@ -74,6 +67,19 @@ func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
 	sample.Time = time.Now()
 	s.followUp(ctx, sample, &members[0])
 	return sample, ctx.Err()
+}
+
+// Latest returns a copy of the last sample whose rates cover only the time since the one before it.
+func (s *Survey) Latest(sample *diagnosis.Sample) *diagnosis.Sample {
+	latest := *sample
+	latest.Nodes = slices.Clone(sample.Nodes)
+	for i := range latest.Nodes {
+		if n := &latest.Nodes[i]; n.Seconds > 0 {
+			r := s.previous[n.Member.ID]
+			r.beforeLast.setRates(n, r.last.at)
+		}
+	}
+	return &latest
 }
 
 // followUp answers the questions that a sample raises. One that fails leaves a problem less exact.
@@ -136,25 +142,6 @@ func (s *Survey) ask(ctx context.Context, n *diagnosis.Node, node route) outcome
 		}
 	}
 	return outcome{at: at}
-}
-
-// update compares a node's responses with the reading, and keeps them. After a failure the counters stay, so that
-// the next response has rates.
-func (r *reading) update(n *diagnosis.Node, o outcome) {
-	if o.err != nil {
-		n.Failure = message(o.err)
-		if !isDenial(o.err) && !errors.Is(o.err, mpreg.NotFound) { // the oldest nodes lack mpreg.activity
-			r.failures++
-			n.Failures = r.failures
-		}
-		return
-	}
-	if !r.at.IsZero() && o.at.After(r.at) {
-		n.Seconds = o.at.Sub(r.at).Seconds()
-		n.Increase = diagnosis.Increase(r.activity, n.Activity)
-		n.CPU = max(n.Status.CPUSeconds-r.cpuSeconds, 0) / n.Seconds
-	}
-	*r = reading{at: o.at, activity: n.Activity, cpuSeconds: n.Status.CPUSeconds}
 }
 
 // message returns the text of an error without its code, or "" for nil.
