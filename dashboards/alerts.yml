@@ -27,7 +27,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
-          description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
+          description: The node is down, its certificate is invalid, or it rejects the token. Read the error on the targets page of Prometheus, and run "mpreg doctor" against the node.
 
       - alert: MpregNodeNotReady
         expr: mpreg_ready == 0

@@ -414,7 +414,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: b}
             exp_annotations:
               summary: b cannot be scraped
-              description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
+              description: The node is down, its certificate is invalid, or it rejects the token. Read the error on the targets page of Prometheus, and run "mpreg doctor" against the node.
       - {eval_time: 7m, alertname: MpregScrapeFails}
       - eval_time: 9m
         alertname: MpregScrapeFails
@@ -422,7 +422,7 @@ tests:
           - exp_labels: {severity: warning, job: pods, instance: b}
             exp_annotations:
               summary: b cannot be scraped
-              description: The node is down, its certificate is invalid, or it rejects the token. Run "mpreg doctor" against it.
+              description: The node is down, its certificate is invalid, or it rejects the token. Read the error on the targets page of Prometheus, and run "mpreg doctor" against the node.
       - {eval_time: 15m, alertname: MpregScrapeFails}
 
   - name: two workers of one command that crash in turn, and three that crash once each on two nodes
