@@ -124,10 +124,10 @@ func (w *lineLogger) add(data []byte) (logged bool) {
 func (w *lineLogger) flush() {
 	if len(w.line) > 0 {
 		text := string(bytes.ToValidUTF8(colors.ReplaceAll(w.line, nil), []byte("\uFFFD")))
-		w.logLine(text)
-		if !afterCause.MatchString(text) {
+		if !w.trace.isFatal() && !afterCause.MatchString(text) {
 			w.last = outputLine{text, w.writtenAt}
 		}
+		w.logLine(text)
 	}
 	w.line, w.returned = w.line[:0], false
 }

@@ -77,9 +77,10 @@ func TestLineLogger(t *testing.T) {
 // TestLastLine checks which line is kept as the likely cause of an exit, and that its time is that of its write.
 func TestLastLine(t *testing.T) {
 	for output, want := range map[string]string{
-		"Traceback:\n  File \"w.py\"\nKeyError: 'a'\n":                      "KeyError: 'a'",
-		"^\n\nError: boom\n    at f {\n  code: 'X'\n}\n\nNode.js v18.1.0\n": "Error: boom",
-		"\x1b[1m\x1b[31merror\x1b[0m: boom\n\x1b[0m\x1b[31m   ^\x1b[0m\n":   "error: boom",
+		"Traceback:\n  File \"w.py\"\nKeyError: 'a'\n":                            "KeyError: 'a'",
+		"^\n\nError: boom\n    at f {\n  code: 'X'\n}\n\nNode.js v18.1.0\n":       "Error: boom",
+		"\x1b[1m\x1b[31merror\x1b[0m: boom\n\x1b[0m\x1b[31m   ^\x1b[0m\n":         "error: boom",
+		"error: Uncaught TypeError: boom\ncfg.port;\n    ^\n\nStack backtrace:\n": "error: Uncaught TypeError: boom",
 		"no newline": "no newline",
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,9 @@ var (
 	// uncaught matches the first line of a JavaScript error or of a Python exception group.
 	uncaught = regexp.MustCompile(`^(\w*Error\b|  \+ Exception Group Traceback)`)
 
+	// denoFatal matches the error that ends Deno. What follows belongs to it, whether or not it is indented.
+	denoFatal = regexp.MustCompile(`^error: (Uncaught |Module not found |\w+Error: )`)
+
 	// pythonChain matches the line between an exception and the one that it has caused.
 	pythonChain = regexp.MustCompile(`^(During handling of the above exception|The above exception was the direct cause)`)
 )
@@ -28,15 +31,18 @@ type traceback struct {
 }
 
 func startsTraceback(line string) bool {
-	return line == pythonHeader || sdkFailure.MatchString(line) || uncaught.MatchString(line)
+	return line == pythonHeader || sdkFailure.MatchString(line) || uncaught.MatchString(line) || denoFatal.MatchString(line)
 }
+
+// isFatal reports whether t is the error that ends Deno.
+func (t *traceback) isFatal() bool { return len(t.lines) > 0 && denoFatal.MatchString(t.lines[0]) }
 
 // continuesWith reports whether line belongs to t, and fits.
 func (t *traceback) continuesWith(line string) bool {
 	switch {
 	case len(t.lines) == 0 || t.bytes+len(line) > maxLineBytes:
 		return false
-	case isIndented(line):
+	case isIndented(line) || t.isFatal():
 		return true
 	case line == pythonHeader:
 		return t.wantsHeader

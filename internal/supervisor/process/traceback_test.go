@@ -26,6 +26,7 @@ func TestTracebackIsOneRecord(t *testing.T) {
 		},
 		"JavaScript SDK":         {"mpreg: function \"f\" failed: TypeError: x\n    at f (w.mjs:1:1)", "after"},
 		"uncaught in JavaScript": {"Error: boom\n    at f {\n  code: 'X'\n}", "Node.js v18.1.0"},
+		"uncaught in Deno":       {"before", "error: Uncaught Error: boom\nthrow new Error();\n      ^\n    at file:///w.mjs:1:7"},
 		"other indented output":  {"table:", "  row", "}"},
 		"too long":               {"Error: x\n" + frame, frame},
 	} {
