@@ -186,3 +186,34 @@ func sum(shards []*shard) (all Figures) {
 	}
 	return all
 }
+
+// provides reports whether each of the shards has a provider with all its locs, and perhaps more.
+func (f *function) provides(shards []*shard) bool {
+	const maxCandidates = 8 // of each shard, which bounds the work
+
+	holders := make(map[string][]int) // ascending indexes of the providers, by loc
+	for i, p := range f.providers {
+		for _, loc := range p.Locs {
+			holders[loc] = append(holders[loc], i)
+		}
+	}
+	var resources []string // which a registration has in addition to its own locs
+	for n := range setOf(nodesOf(f.providers)) {
+		resources = append(resources, n.Member.Resources...)
+	}
+	isResource := setOf(resources)
+	isProvided := func(s *shard) bool {
+		locs := filter(s.locs, func(loc string) bool { return !isResource[loc] })
+		if len(locs) == 0 {
+			return len(f.providers) > 0
+		}
+		candidates := holders[locs[0]]
+		return slices.ContainsFunc(candidates[:min(len(candidates), maxCandidates)], func(i int) bool {
+			return !slices.ContainsFunc(locs, func(loc string) bool {
+				_, held := slices.BinarySearch(holders[loc], i)
+				return !held
+			})
+		})
+	}
+	return len(filter(shards, isProvided)) == len(shards)
+}

@@ -92,15 +92,6 @@ func (f *function) unroutable() *Problem {
 	return f.problem(found)
 }
 
-// provides reports whether each of the shards has a provider.
-func (f *function) provides(shards []*shard) bool {
-	registered := make(map[string]bool, len(f.providers))
-	for _, p := range f.providers {
-		registered[Key("", p.Locs)] = true
-	}
-	return !slices.ContainsFunc(shards, func(s *shard) bool { return s.total.Runs == 0 && !registered[Key("", s.locs)] })
-}
-
 // failing finds errors of the function itself, even if retries hide them from callers.
 func (f *function) failing() *Problem {
 	all := &f.total

@@ -57,8 +57,17 @@ func TestErrors(t *testing.T) {
 			[]string{"critical: pay rejects calls. 20 calls/s, 100% of all its calls."},
 		},
 		"a provider that has returned": {
-			[]node{alive("a", ran("pay", 1, us12, "eu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
+			[]node{alive("a", ran("pay", 1, us12, "eu", "gpu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
 			[]string{"warning: pay was unroutable at eu. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
+		},
+		"a provider that has returned, with its node's resources": {
+			[]node{with(alive("a", ran("pay", 1, us12, "eu"), activity{Name: "pay", Locs: []string{"eu", "zone=a"}, Errors: 9, Unroutable: 9}),
+				func(n *node) { n.Member.Resources = []string{"zone=a"} })},
+			[]string{"warning: pay was unroutable at eu, zone=a. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
+		},
+		"locs that no one provider has": {
+			[]node{alive("a", ran("pay", 1, us12, "eu"), ran("pay", 1, us12, "gpu"), activity{Name: "pay", Locs: []string{"eu", "gpu"}, Errors: 9, Unroutable: 9})},
+			[]string{"critical: pay is unroutable at eu, gpu. 9.0 calls/s find no provider."},
 		},
 		"wrong locs": {
 			[]node{alive("a", ran("pay", 9, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 1, Unroutable: 1})},
