@@ -119,7 +119,7 @@ func (c *httpCall) setOption(request *wire.Request, name, value string) (e *rpce
 		request.WaitForRoute, e = parseFlag(name, value)
 	case "envelope":
 		if c.r.URL.Path != pathRun {
-			return invalidRequest("query parameter envelope applies only to POST /run: a single call has no fallbacks or shards")
+			return invalidRequest("query parameter envelope applies only to POST /run: with /call, the header Mpreg-Left-Out names missing shards")
 		}
 		c.envelope, e = parseFlag(name, value)
 	}
