@@ -49,7 +49,10 @@ func (b *ErrorBudget) Abridge(env *Env, err *rpcerr.Error) *rpcerr.Error {
 		err = abridged(err)
 		size = sizeOf(err)
 	}
-	b.used.Add(size)
+	if before := b.used.Add(size) - size; before > env.ReportLimit() { // other errors have spent it meanwhile
+		b.used.Add(-size)
+		return abridged(err)
+	}
 	return err
 }
 
