@@ -29,7 +29,7 @@ func TestRejectionsAreExplained(t *testing.T) {
 			with("aud", []string{"a", "b", "c", "d"}): `; aud is ["a", "b", "c", …], want "mpreg")`,
 			with("aud", nil):                          `; aud is missing, want "mpreg")`,
 			with("exp", 60):                           "s (" + right + ")",
-			with("nbf", 4102444800):                   "not valid yet (" + right + "; nbf is 2100-01-01T00:00:00Z)",
+			with("nbf", int64(4102444800)):            "not valid yet (" + right + "; nbf is 2100-01-01T00:00:00Z)",
 			with("sub", nil):                          "match no caller in " + c.name + " (" + right + ")",
 			c.token("b"):                              `with key ID "b" (` + right + ")",
 			unknownAlgorithm:                          "(" + right + ")",
