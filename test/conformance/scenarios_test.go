@@ -287,7 +287,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{
-			"values/*", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
+			"values/*", "oncall/signatures", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
 			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
