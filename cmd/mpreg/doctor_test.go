@@ -103,7 +103,7 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 	defer stop()
 	for token := range rules {
 		_, all := examine(t, exitOK, "--url", url, "--token", token)
-		for _, want := range []string{"may not call mpreg.status", "may not read /metrics", "in sync", "ready for calls", "may not call mpreg.peers"} {
+		for _, want := range []string{"may not call mpreg.status", "unknown: this caller may not read /metrics", "in sync", "ready for calls", "may not call mpreg.peers"} {
 			if got := string(all[0].text()); !strings.Contains(got, want) {
 				t.Errorf("%s: %q is missing in\n%s", token, want, got)
 			}

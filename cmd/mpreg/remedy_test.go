@@ -175,7 +175,7 @@ func TestFailureDetails(t *testing.T) {
 func TestWording(t *testing.T) {
 	t.Setenv("MPREG_URL", startNode(t, nil))
 	for _, test := range []struct{ command, want string }{
-		{"doctor", "- version unknown: this node does not serve /metrics"},
+		{"doctor", "ok version " + version() + "; CLI version: " + version()},
 		{"ping -c 1", "1 call to node-1, 1 succeeded, 0% lost"},
 		{"bench -c 1", "1 call to echos"},
 		{"help", "access check denied the call, a call of bench failed,"},
