@@ -76,7 +76,7 @@ func TestFigures(t *testing.T) {
 			b.await(cells("#functions", "f", "Calls/s", "Errors/s", "Unroutable", "Rejected", "Timed out", "Partial", "Median", "Running", "Oldest"),
 				"150 | 50 | 10 | 20 | 3.0 | 4.0 | 1.5 ms | 3 | 900 ms")
 			b.await(cells("#members", "b", "Calls/s", "Failed/s", "CPU", "Memory"), "125 | 17 | 150% | 48 MiB")
-			for _, problem := range []string{"f fails on b", "f times out", "f rejects calls", "f is unroutable"} {
+			for _, problem := range []string{"f fails on b", "f times out", "f rejects calls", "f was unroutable"} {
 				b.sees("#problems", problem)
 			}
 		},

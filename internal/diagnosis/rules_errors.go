@@ -85,7 +85,7 @@ func (f *function) unroutable() *Problem {
 		critical: len(f.providers) > 0 && errors >= CriticalErrorShare*f.total.Calls(),
 		detail:   rate(errors) + " calls/s find no provider.",
 	}
-	if f.provides(shards) { // the rates still cover the time before it returned
+	if f.total.Runs > 0 && f.provides(shards) { // the rates still cover the time before it returned
 		found.predicate, found.critical = "was unroutable", false
 		found.detail = fmt.Sprintf("It has a provider now. In the last %s, %s calls/s found none.", duration(RateWindow), rate(errors))
 	}

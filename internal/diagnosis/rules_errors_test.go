@@ -65,6 +65,10 @@ func TestErrors(t *testing.T) {
 				func(n *node) { n.Member.Resources = []string{"zone=a"} })},
 			[]string{"warning: pay was unroutable at eu, zone=a. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
 		},
+		"a provider that no call reaches": {
+			[]node{idle("a", ran("pay", 1, us12, "eu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
+			[]string{"critical: pay is unroutable at eu. 9.0 calls/s find no provider."},
+		},
 		"locs that no one provider has": {
 			[]node{alive("a", ran("pay", 1, us12, "eu"), ran("pay", 1, us12, "gpu"), activity{Name: "pay", Locs: []string{"eu", "gpu"}, Errors: 9, Unroutable: 9})},
 			[]string{"critical: pay is unroutable at eu, gpu. 9.0 calls/s find no provider."},
