@@ -6,6 +6,7 @@ import (
 	"log" //nolint:depguard // as in the README
 	"os"
 	"os/signal"
+	"syscall"
 
 	"github.com/mpreg/mpreg"
 )
@@ -14,7 +15,7 @@ func main() {
 	if err := mpreg.Register("add", func(a, b int) int { return a + b }); err != nil {
 		log.Fatal(err)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := mpreg.Serve(ctx); err != nil {
 		log.Fatal(err) //nolint:gocritic // as in the README
