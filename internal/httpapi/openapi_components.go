@@ -4,7 +4,9 @@ import "strings"
 
 // apiDescription covers what OpenAPI has no fields for.
 const apiDescription = "An HTTP header " + headerPrefix + "NAME reaches the function as the request header NAME, in lower case. " +
-	"A request body may have Content-Encoding: gzip."
+	"A request body may have Content-Encoding: gzip. " +
+	"The query parameter each, such as each=shard=*, calls a function once per shard. The operations omit it " +
+	"because it makes the result a list; a generated client uses at_each in POST " + pathRun + " instead."
 
 // components holds the parts of the document that operations refer to.
 var components = object{
