@@ -47,7 +47,7 @@ const maxCommandLine = 16 << 10
 func (c cliCaller) send(ctx context.Context, r request) response {
 	cmd, plain := r.plainCall()
 	graph := encode(r.graph())
-	plain = plain && len(graph) <= maxCommandLine
+	plain = (plain || r.plainFanOut()) && len(graph) <= maxCommandLine
 	args := []string{"run", "-"}
 	if plain {
 		args = callArguments(cmd, r)
@@ -83,6 +83,9 @@ func callArguments(cmd command, r request) []string {
 	}
 	for key, arg := range cmd.Kwargs {
 		args = append(args, "--kw="+key+"="+string(arg))
+	}
+	for _, shard := range cmd.AtEach {
+		args = append(args, "--each="+shard)
 	}
 	if r.onItem != nil {
 		args = append(args, "--stream")

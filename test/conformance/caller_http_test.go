@@ -35,7 +35,7 @@ func (h httpCaller) send(ctx context.Context, r request) response {
 	cmd, plain := r.plainCall()
 	route, body := "/call/"+cmd.Fun, any(append([]json.RawMessage{}, cmd.Args...)) // null would be an argument
 	switch {
-	case !plain, cmd.Args != nil && cmd.Kwargs != nil:
+	case !plain && !r.plainFanOut(), cmd.Args != nil && cmd.Kwargs != nil:
 		route, body = "/run", r.graph()
 	case cmd.Kwargs != nil:
 		body = cmd.Kwargs
@@ -54,6 +54,8 @@ func (h httpCaller) send(ctx context.Context, r request) response {
 		return disconnected(ctx, err)
 	case resp.StatusCode != http.StatusOK:
 		return parseError(output)
+	case r.plainFanOut():
+		return resultOf(cmd, output)
 	case r.mayBePartial():
 		return checkLeftOutHeader(parseEnvelope(output), resp.Header.Get("Mpreg-Left-Out"))
 	case route == "/run":
@@ -84,7 +86,9 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	if r.timeout > 0 {
 		query.Set("timeout", r.timeout.String())
 	}
-	if r.mayBePartial() {
+	if r.plainFanOut() {
+		query["each"] = r.commands[0].AtEach
+	} else if r.mayBePartial() {
 		query.Set("envelope", "true")
 	}
 	for name, value := range r.headers {

@@ -90,6 +90,12 @@ func (r request) plainCall() (command, bool) {
 	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && !r.mayBePartial()
 }
 
+// plainFanOut reports whether r is a plain call for each shard, for which HTTP and the CLI have a short form.
+func (r request) plainFanOut() bool {
+	cmd := r.commands[0]
+	return len(r.commands) == 1 && cmd.Name == cmd.Fun && cmd.AtEach != nil
+}
+
 // mayBePartial reports whether the response can have fallbacks or shards.
 func (r request) mayBePartial() bool {
 	return slices.ContainsFunc(r.commands, func(cmd command) bool { return cmd.Optional != nil || cmd.AtEach != nil })

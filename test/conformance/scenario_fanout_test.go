@@ -87,6 +87,12 @@ func ownShard(c *cell) {
 	c.wantResult(c.do(call("shard")), "")
 }
 
+func plainFanOut(c *cell) {
+	cmd := atEach("last-loc", "shard=c", "shard=*")
+	cmd.Name = cmd.Fun
+	c.wantResult(c.do(graph(cmd)), []string{"shard=c", "shard=a", "shard=b"})
+}
+
 func requireShards(c *cell) {
 	cmd := atEach("last-loc", "shard=*")
 	cmd.RequireShards = len(shards)
