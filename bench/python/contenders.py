@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import json
+import os
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -20,11 +22,8 @@ Call = Callable[[str, Any], Awaitable[Any]]
 def serve_mpreg(url: str) -> None:
     import mpreg
 
-    async def echo_async(value: Any) -> Any:
-        return value
-
-    mpreg.function(name="sync")(lambda value: value)
-    mpreg.function(name="async")(echo_async)
+    mpreg.function(name="array")(lambda value: value)
+    mpreg.function(name="small")(lambda value: value)
     mpreg.function(name="cpu")(lambda _: time.process_time())
     mpreg.serve(url)
 
@@ -38,11 +37,16 @@ def connect_mpreg(url: str) -> Call:
 _GRPC_OPTIONS = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_proxy", 0)]
 
 
+def _encode(value: Any) -> bytes:
+    return json.dumps(value).encode()
+
+
 def serve_grpc(address: str) -> None:
     import grpc
 
     handlers = {
-        "sync": grpc.unary_unary_rpc_method_handler(lambda data, _: data),
+        "array": grpc.unary_unary_rpc_method_handler(lambda data, _: data),
+        "small": grpc.unary_unary_rpc_method_handler(lambda value, _: value, json.loads, _encode),
         "cpu": grpc.unary_unary_rpc_method_handler(lambda *_: str(time.process_time()).encode()),
     }
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(), options=_GRPC_OPTIONS)
@@ -56,7 +60,8 @@ def connect_grpc(address: str) -> Call:
     import grpc
 
     channel = grpc.aio.insecure_channel(address, options=_GRPC_OPTIONS)
-    methods = {name: channel.unary_unary(f"/bench/{name}") for name in ("sync", "cpu")}
+    methods = {name: channel.unary_unary(f"/bench/{name}") for name in ("array", "cpu")}
+    methods["small"] = channel.unary_unary("/bench/small", _encode, json.loads)
     return lambda function, data: methods[function](data or b"")
 
 
@@ -64,8 +69,16 @@ async def server_cpu(call: Call) -> float:
     return float(await call("cpu", None))
 
 
-async def measure(call: Call, function: str, payload: Any, calls: int, callers: int) -> tuple[float, float]:
-    """Returns the client's and the server's seconds of CPU per call."""
+def node_cpu() -> list[float]:
+    """Returns the node's seconds of CPU, or nothing if there is no node."""
+    if "NODE_PID" not in os.environ:
+        return []
+    clock = ~int(os.environ["NODE_PID"]) << 3 | 2  # clock_getcpuclockid on Linux, which Python lacks
+    return [time.clock_gettime(clock)]
+
+
+async def measure(call: Call, function: str, payload: Any, calls: int, callers: int) -> list[float]:
+    """Returns the seconds of CPU per call of the client, the node if there is one, and the server."""
 
     async def repeat() -> None:
         for _ in range(calls // callers):
@@ -75,11 +88,10 @@ async def measure(call: Call, function: str, payload: Any, calls: int, callers: 
     if not (numpy.array_equal(result, payload) if payload is ARRAY else result == payload):
         raise ValueError("the echo differs")
     server = await server_cpu(call)
-    client = time.process_time()
+    before = [time.process_time(), *node_cpu(), server]
     await asyncio.gather(*(repeat() for _ in range(callers)))
-    client = time.process_time() - client
-    server = await server_cpu(call) - server
-    return client / calls, server / calls
+    after = [time.process_time(), *node_cpu(), await server_cpu(call)]
+    return [(end - start) / calls for start, end in zip(before, after, strict=True)]
 
 
 async def run_client(library: str, address: str) -> None:
@@ -93,8 +105,8 @@ async def run_client(library: str, address: str) -> None:
         except Exception:
             await asyncio.sleep(0.1)
     while line := await asyncio.to_thread(sys.stdin.readline):
-        function, payload, calls, callers = line.split()
-        print(*await measure(call, function, payloads[payload], int(calls), int(callers)), flush=True)
+        function, calls, callers = line.split()
+        print(*await measure(call, function, payloads[function], int(calls), int(callers)), flush=True)
 
 
 def main(library: str, role: str, address: str) -> None:
