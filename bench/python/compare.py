@@ -72,14 +72,14 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         mpreg = Contender(stack, args.node)
         grpcio = Contender(stack, None)
-        print("| Echo | mpreg: client + node + worker, ms | grpcio: client + server, ms | Ratio |")
+        print("| Echo | mpreg: client + node + worker, ms | grpcio: client + server, ms | Calls per CPU second, vs grpcio |")
         print("|---|--:|--:|--:|")
         for title, task in ROWS:
             ours, theirs = [], []
             for _ in range(args.rounds):
                 ours.append(mpreg.measure(task))
                 theirs.append(grpcio.measure(task))
-            ratio = statistics.median(sum(a) / sum(b) for a, b in zip(ours, theirs, strict=True))
+            ratio = statistics.median(sum(b) / sum(a) for a, b in zip(ours, theirs, strict=True))
             print(f"| {title} | {summary(ours)} | {summary(theirs)} | {ratio:.2f} |", flush=True)
 
 

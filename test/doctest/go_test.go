@@ -30,7 +30,7 @@ func TestGo(t *testing.T) {
 	for _, d := range documents(t) {
 		for _, block := range d.blocks("go") {
 			if slices.Contains(programPages, d.name) && programHeader.MatchString(block) {
-				continue // TestQuickStart runs it
+				continue // TestPrograms runs it
 			}
 			if !strings.Contains(strings.Join(examples, ""), bare(block)) {
 				t.Errorf("%s shows code that no example runs:\n%s", d.name, block)
