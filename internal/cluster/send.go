@@ -59,7 +59,7 @@ func (c *Cluster) Send(
 			continue
 		}
 		response, err = relayed, relayErr
-		// Another observer may have a link to m. Only the originating node tries several relays; a
+		// Another monitor may have a link to m. Only the originating node tries several relays; a
 		// node that received a forwarded request tries one.
 		if q.Hops > 0 || ctx.Err() != nil || !c.relayFailed(m, response, err) {
 			break
@@ -133,7 +133,7 @@ func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
 	if q.Hops >= MaxRelays || !serves(m.state, fetch) {
 		return nil
 	}
-	return c.observersOf(m, q)
+	return c.monitorsOf(m, q)
 }
 
 // serves reports whether a node in the given state takes a call or a fetch. A draining node takes only the latter.
@@ -141,10 +141,10 @@ func serves(state gossip.State, fetch bool) bool {
 	return state != gossip.Dead && (state != gossip.Left || fetch)
 }
 
-// observersOf returns m's observers, except those that have reported it unreachable. Those linked to this node come
+// monitorsOf returns m's monitors, except those that have reported it unreachable. Those linked to this node come
 // first, by their pending calls, so that a hedge avoids the relay of the first attempt. Otherwise the order is random. If none is
 // linked, another linked node comes first, so that a call need not wait for a dial to time out. c.mu must be held.
-func (c *Cluster) observersOf(m *Member, q *route.Query) []*Member {
+func (c *Cluster) monitorsOf(m *Member, q *route.Query) []*Member {
 	if c.machine == nil || m.state == gossip.Dead {
 		return nil
 	}
@@ -188,7 +188,7 @@ func (c *Cluster) hasRoute(m *Member) bool {
 	if m.best.Load() != nil {
 		return true
 	}
-	relays := c.observersOf(m, new(route.Query))
+	relays := c.monitorsOf(m, new(route.Query))
 	return len(relays) > 0 && relays[0].best.Load() != nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// benchFixture is a machine that knows 100 nodes and has links to its observers.
+// benchFixture is a machine that knows 100 nodes and has links to its monitors.
 func benchFixture() *fixture {
 	all := ids(100)
 	l := newFixture("self")

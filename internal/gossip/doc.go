@@ -13,8 +13,8 @@
 //   - A view is a node's knowledge of the cluster: one record per node.
 //   - A node's metadata is its encoded function catalog, opaque to this package. The wire
 //     protocol calls it the body.
-//   - A node's observers monitor it: they maintain a link to it and report it when it is
-//     unreachable. The reported node is the report's subject.
+//   - A node's monitors maintain a link to it and report it when it is unreachable. The
+//     reported node is the report's subject.
 //   - An incarnation identifies one run of a process. A node that restarts with the same
 //     ID has a new incarnation.
 //
@@ -43,15 +43,15 @@
 //
 // # Rings
 //
-// Up to 16 live nodes form a full mesh of observers. In a larger cluster, the dialable
+// Up to 16 live nodes form a full mesh of monitors. In a larger cluster, the dialable
 // live and suspect nodes form 4 rings, each ordered by hash(ring, ID), and a node's
-// observers are its two neighbors on each ring. An undialable node is on no ring; its
-// observers are the neighbors of the positions it would have. Observers depend only on
+// monitors are its two neighbors on each ring. An undialable node is on no ring; its
+// monitors are the neighbors of the positions it would have. Monitors depend only on
 // the view, so nodes with the same view agree on them without coordination. The union of
 // random rings is an expander graph: updates spread in about log N hops, and a few
 // failures cannot isolate a node.
 //
-// A node wants links to its observers, to the undialable nodes it observes and, for each
+// A node wants links to its monitors, to the undialable nodes it monitors and, for each
 // unreachable neighbor, to the next node on that ring. A link stays open while either
 // side wants it, which each side signals in its ticks.
 //
@@ -91,7 +91,7 @@
 //
 // # Suspicion
 //
-// An observer that cannot reach a node has evidence of its failure. Evidence is soft if
+// A monitor that cannot reach a node has evidence of its failure. Evidence is soft if
 // the process may still be running:
 //
 //   - the link has been silent for 3 s although ticks were due;
@@ -103,7 +103,7 @@
 // URLs refuse connections or a newer process responds. A dial alone is never hard
 // evidence, because nodes may advertise wrong URLs.
 //
-// The observer broadcasts a report (subject, stamp, reporter, hard), which each node
+// The monitor broadcasts a report (subject, stamp, reporter, hard), which each node
 // forwards once. Each node then decides independently: suspect is a local state that
 // never appears in a stamp.
 //
@@ -122,8 +122,8 @@
 //
 // Here k is the number of valid reporters, and hard the number of those with hard
 // evidence. A reporter is invalid if it is unknown, dead, or itself reported by two
-// nodes. need is max(min(2, |observers|), ⌊unsuspected observers / 2⌋ + 1): a majority of
-// the healthy observers, and at least two if there are two. Timeouts run from the first
+// nodes. need is max(min(2, |monitors|), ⌊unsuspected monitors / 2⌋ + 1): a majority of
+// the healthy monitors, and at least two if there are two. Timeouts run from the first
 // report about the stamp. A suspect with no valid report after 30 s is alive again.
 // Routing avoids a suspect immediately, so slow detection only keeps a dead node in
 // member lists longer.
@@ -166,7 +166,7 @@
 //
 // # References
 //
-// The rings and multi-observer agreement come from Rapid (Suresh et al., ATC 2018). Rapid
+// The rings and multi-monitor agreement come from Rapid (Suresh et al., ATC 2018). Rapid
 // runs consensus on each membership change; here nodes decide independently and views
 // converge by merging. Suspicion with refutation by incarnation comes from SWIM (Das et
 // al., DSN 2002). SWIM probes nodes; here links are persistent, any frame proves

@@ -34,13 +34,13 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 	return slices.ContainsFunc(m.links.sorted, unknown) || m.AwaitsMembers(now) || slices.ContainsFunc(m.view.sorted, stale)
 }
 
-// ExpectsLinks reports whether the local node accepts no connections and is still connecting to its observers, which are to
+// ExpectsLinks reports whether the local node accepts no connections and is still connecting to its monitors, which are to
 // relay its calls.
 func (m *Machine) ExpectsLinks(now time.Duration) bool {
 	if m.self.onRings() {
 		return false
 	}
-	m.scratch = m.view.observers(m.scratch[:0], m.self)
+	m.scratch = m.view.monitors(m.scratch[:0], m.self)
 	return slices.ContainsFunc(m.scratch, func(r *record) bool {
 		overdue := r.missingSince != never && now-r.missingSince >= firstContactTimeout
 		return r.dialable() && m.links.get(r.id) == nil && r.dialing.failures == 0 && !overdue

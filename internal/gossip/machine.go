@@ -31,7 +31,7 @@ type Machine struct {
 	earlyReports  map[string]*suspicion    // reports about unknown nodes, by subject
 	confirmations map[string]*confirmation // pending, by the metadata's owner
 	timers        timerHeap
-	scratch       []*record // reused for observer lists
+	scratch       []*record // reused for monitor lists
 	pullsQueued   bool      // some record may be in state pullQueued
 
 	tickAt, flushAt, reconcileAt, seedDialAt time.Duration

@@ -34,7 +34,7 @@ func (m *Machine) reconcile() {
 // wantedPeers returns the nodes to which this node wants links.
 func (m *Machine) wantedPeers() map[*record]bool {
 	wanted := make(map[*record]bool, 2*ringCount)
-	m.scratch = m.view.observers(m.scratch[:0], m.self)
+	m.scratch = m.view.monitors(m.scratch[:0], m.self)
 	if m.view.live > maxMeshSize {
 		m.scratch = m.appendUndialableAndSubstitutes(m.scratch)
 	}
@@ -44,7 +44,7 @@ func (m *Machine) wantedPeers() map[*record]bool {
 	return wanted
 }
 
-// appendUndialableAndSubstitutes appends the undialable nodes that this node observes,
+// appendUndialableAndSubstitutes appends the undialable nodes that this node monitors,
 // which a ring lookup cannot find. It also appends the next node on the ring for each
 // unreachable neighbor, to keep the number of links constant.
 func (m *Machine) appendUndialableAndSubstitutes(dst []*record) []*record {

@@ -84,9 +84,9 @@ func nearest(ring []ringEntry, r *record, from, by int, skip func(*record) bool)
 	return nil
 }
 
-// observers appends the nodes that monitor r to dst. Nodes with the same view get the
+// monitors appends the nodes that monitor r to dst. Nodes with the same view get the
 // same result.
-func (v *view) observers(dst []*record, r *record) []*record {
+func (v *view) monitors(dst []*record, r *record) []*record {
 	if v.live > maxMeshSize {
 		return v.rings.neighbors(dst, r, nil)
 	}

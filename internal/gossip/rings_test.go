@@ -11,9 +11,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestObservers: nodes with the same view agree which nodes observe which. Up to 16
-// nodes all observe each other. In larger clusters a node has at most 8 observers, and
-// nodes that can be dialed observe each other or not at all.
+// TestObservers: nodes with the same view agree which nodes monitor which. Up to 16
+// nodes all monitor each other. In larger clusters a node has at most 8 monitors, and
+// nodes that can be dialed monitor each other or not at all.
 func TestObservers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := ids(rapid.IntRange(2, 60).Draw(t, "nodes"))
@@ -44,44 +44,44 @@ func TestObservers(t *testing.T) {
 		a := view(all[0], g.Records)
 		b := view(all[len(all)-1], rapid.Permutation(g.Records).Draw(t, "order"))
 
-		observers := make(map[string][]string)
+		monitors := make(map[string][]string)
 		for _, id := range all {
-			observers[id] = a.m.Observers(id)
-			if diff := cmp.Diff(observers[id], b.m.Observers(id)); diff != "" {
+			monitors[id] = a.m.Observers(id)
+			if diff := cmp.Diff(monitors[id], b.m.Observers(id)); diff != "" {
 				t.Fatalf("of %s: %s", id, diff)
 			}
 		}
-		checkObservers(t, all, hidden, observers)
+		checkMonitors(t, all, hidden, monitors)
 	})
 }
 
-func checkObservers(t *rapid.T, all []string, hidden map[string]bool, observers map[string][]string) {
+func checkMonitors(t *rapid.T, all []string, hidden map[string]bool, monitors map[string][]string) {
 	mesh := len(all) <= 16
 	for _, x := range all {
-		obs := observers[x]
-		if !mesh && len(obs) > 8 {
-			t.Fatalf("%s has %d observers", x, len(obs))
+		theirs := monitors[x]
+		if !mesh && len(theirs) > 8 {
+			t.Fatalf("%s has %d monitors", x, len(theirs))
 		}
 		for _, y := range all {
-			observes := slices.Contains(obs, y)
+			watches := slices.Contains(theirs, y)
 			switch {
-			case x == y && observes:
-				t.Fatalf("%s observes itself", x)
-			case mesh && x != y && observes != (!hidden[x] || !hidden[y]):
-				t.Fatalf("in a mesh %s observes %s: %v", y, x, observes)
-			case !mesh && observes && hidden[y]:
-				t.Fatalf("%s observes %s and can't be dialed", y, x)
-			case !mesh && !hidden[x] && !hidden[y] && observes != slices.Contains(observers[y], x):
-				t.Fatalf("%s observes %s: %v, the other way not so", y, x, observes)
+			case x == y && watches:
+				t.Fatalf("%s monitors itself", x)
+			case mesh && x != y && watches != (!hidden[x] || !hidden[y]):
+				t.Fatalf("in a mesh %s monitors %s: %v", y, x, watches)
+			case !mesh && watches && hidden[y]:
+				t.Fatalf("%s monitors %s and can't be dialed", y, x)
+			case !mesh && !hidden[x] && !hidden[y] && watches != slices.Contains(monitors[y], x):
+				t.Fatalf("%s monitors %s: %v, the other way not so", y, x, watches)
 			}
 		}
-		if !mesh && len(obs) == 0 && len(all)-len(hidden) > 1 {
-			t.Fatalf("no node observes %s", x)
+		if !mesh && len(theirs) == 0 && len(all)-len(hidden) > 1 {
+			t.Fatalf("no node monitors %s", x)
 		}
 	}
 }
 
-// TestWantedLinks: a node dials the nodes that it observes, and no others. The node
+// TestWantedLinks: a node dials the nodes that it monitors, and no others. The node
 // with the lower id dials at once, the other only after it has given the first one
 // time.
 func TestWantedLinks(t *testing.T) {

@@ -61,7 +61,7 @@ func (s *scenario) partition() {
 	w.run(15 * sec)
 }
 
-// island cuts three hosts off, too few for a quorum of their observers.
+// island cuts three hosts off, too few for a quorum of their monitors.
 func (s *scenario) island() {
 	w := s.w
 	n := len(w.hosts)
@@ -112,8 +112,8 @@ func (s *scenario) flap() {
 	w.run(10 * sec)
 }
 
-// massCrash crashes a third of the nodes, among them all observers of one node. Then
-// other nodes lose power silently, among them all new observers of that node and the
+// massCrash crashes a third of the nodes, among them all monitors of one node. Then
+// other nodes lose power silently, among them all new monitors of that node and the
 // node itself. No node is left then that ever had a link to it. That asks most of the
 // rules if the node can't be dialed either.
 func (s *scenario) massCrash() {
@@ -124,8 +124,8 @@ func (s *scenario) massCrash() {
 	}
 	doomed := func(limit int) []*process {
 		var out []*process
-		if obs := x.machine.Observers(x.id); len(obs) < limit {
-			for _, id := range obs {
+		if monitors := x.machine.Observers(x.id); len(monitors) < limit {
+			for _, id := range monitors {
 				out = append(out, w.oracle.running[id][0])
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 const (
 	// maxReports limits the reports kept per node. A quorum needs at most 9, a majority
-	// of the observers.
+	// of the monitors.
 	maxReports = 64
 
 	// maxEarlySubjects limits the unknown nodes for which reports are kept.
@@ -298,9 +298,9 @@ func (m *Machine) countReports(r *record) (all, hard int) {
 }
 
 // quorum returns the number of reports needed against r: a majority of its unsuspected
-// observers, and at least two if it has two observers.
+// monitors, and at least two if it has two monitors.
 func (m *Machine) quorum(r *record) int {
-	m.scratch = m.view.observers(m.scratch[:0], r)
+	m.scratch = m.view.monitors(m.scratch[:0], r)
 	healthy := 0
 	for _, o := range m.scratch {
 		if o.suspicion == nil || len(o.suspicion.reports) == 0 {

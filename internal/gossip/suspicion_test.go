@@ -34,7 +34,7 @@ func tombstone(x string, version uint64) *wire.Gossip {
 	return &wire.Gossip{Records: []wire.Record{h}}
 }
 
-// TestSuspicion: in a mesh of 10 nodes, n009 has 9 observers, and the machine is one of
+// TestSuspicion: in a mesh of 10 nodes, n009 has 9 monitors, and the machine is one of
 // them, so that the quorum is 5. The machine itself can reach n009.
 func TestSuspicion(t *testing.T) {
 	const x = "n009"
@@ -92,13 +92,13 @@ func TestSuspicion(t *testing.T) {
 }
 
 // TestReportsFromSuspectsAreIgnored: a reporter that two other nodes can't reach does not count,
-// and is not among the observers of which a majority is needed.
+// and is not among the monitors of which a majority is needed.
 func TestReportsFromSuspectsAreIgnored(t *testing.T) {
 	l := newFixture("self")
 	l.addPeers(ids(10)[1:]...)
 	l.deliver("n001", reports("n005", false, "n001", "n002"))
 	l.deliver("n001", reports("n009", true, "n001", "n002", "n003", "n005"))
-	if s := l.state("n009"); s != gossip.Suspect { // 3 reports count; 8 observers are unsuspected, so that 5 are needed
+	if s := l.state("n009"); s != gossip.Suspect { // 3 reports count; 8 monitors are unsuspected, so that 5 are needed
 		t.Errorf("%v with 3 reports that count", s)
 	}
 	l.deliver("n001", reports("n009", true, "n004"))
