@@ -1,6 +1,7 @@
 package doctest_test
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -12,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/config"
 )
 
 // exported returns the top-level names of a package in the repository. A function
@@ -135,6 +138,44 @@ func TestVariables(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestDefaults: docs/reference/configuration.md shows the defaults that a node uses.
+func TestDefaults(t *testing.T) {
+	// Only the environment has a default port.
+	defaults, err := config.Resolve(config.Config{Port: mpreg.DefaultPort}, new(config.ServerOptions))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text := read(t, "docs/reference/configuration.md").text
+	for field, value := range reflect.ValueOf(defaults).Fields() {
+		if value.IsZero() && (value.Kind() == reflect.String || value.Kind() == reflect.Slice) {
+			continue // there is no default, or the page describes it in words
+		}
+		cell := regexp.MustCompile("\\| `" + field.Name + "` \\| ([^|]*) \\|").FindStringSubmatch(text)
+		if cell == nil {
+			t.Errorf("%s has no default", field.Name)
+			continue
+		}
+		if want := spellings(value); !slices.Contains(want, strings.NewReplacer("`", "", ",", "").Replace(cell[1])) {
+			t.Errorf("the default of %s is %s, want one of %q", field.Name, cell[1], want)
+		}
+	}
+}
+
+// spellings returns the ways in which the manual may write the value of a setting.
+func spellings(value reflect.Value) []string {
+	if !value.CanInt() {
+		return []string{fmt.Sprint(value)}
+	}
+	if value.IsZero() {
+		return []string{"off", "automatic"}
+	}
+	if d, ok := reflect.TypeAssert[time.Duration](value); ok {
+		return []string{fmt.Sprint(d.Seconds(), " s")}
+	}
+	n := float64(value.Int())
+	return []string{fmt.Sprint(value), fmt.Sprint(n/(1<<10), " KiB"), fmt.Sprint(n/(1<<20), " MiB"), fmt.Sprint(n/(1<<30), " GiB")}
 }
 
 // TestOptions: docs/reference/configuration.md lists every option.
