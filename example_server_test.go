@@ -195,8 +195,7 @@ func ExampleMaxConcurrent() {
 	// printed page 1 <nil>
 }
 
-// An application mounts the node's websocket endpoint and health checks at paths of its own
-// HTTP server.
+// A mounted node serves its health checks and its HTTP API below the path of its URL.
 func ExampleServer_HTTP() {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -205,9 +204,8 @@ func ExampleServer_HTTP() {
 		panic(err)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/mpreg", server)
-	mux.HandleFunc("/readyz", server.ServeReady)
-	mux.Handle("/node/", http.StripPrefix("/node", server.HTTP()))
+	mux.Handle("/mpreg", server.HTTP())
+	mux.Handle("/mpreg/", server.HTTP())
 	web := httptest.NewServer(mux)
 	defer web.Close()
 
@@ -215,7 +213,7 @@ func ExampleServer_HTTP() {
 	if err := server.Ready(ctx); err != nil {
 		panic(err)
 	}
-	for _, path := range []string{"/readyz", "/node/healthz", "/mpreg"} {
+	for _, path := range []string{"/mpreg/readyz", "/mpreg/healthz"} {
 		response, err := http.Get(web.URL + path)
 		if err != nil {
 			panic(err)
@@ -225,9 +223,8 @@ func ExampleServer_HTTP() {
 		fmt.Printf("%s: %d %s", path, response.StatusCode, text)
 	}
 	// Output:
-	// /readyz: 200 ok
-	// /node/healthz: 200 ok
-	// /mpreg: 426 this is an mpreg node: connect with a WebSocket client
+	// /mpreg/readyz: 200 ok
+	// /mpreg/healthz: 200 ok
 }
 
 // The worker processes start when the node starts serving.
@@ -370,7 +367,8 @@ func ExampleWithMount() {
 	url := "ws" + strings.TrimPrefix(web.URL, "http") + "/mpreg"
 	node, stop := startNode(map[string]any{"upper": strings.ToUpper}, mpreg.WithMount(url))
 	defer stop()
-	mux.Handle("/mpreg", node)
+	mux.Handle("/mpreg", node.HTTP()) // websocket clients do not follow a redirect to /mpreg/
+	mux.Handle("/mpreg/", node.HTTP())
 
 	client := mpreg.NewClient(node.URL())
 	defer client.Close()

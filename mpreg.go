@@ -36,8 +36,8 @@
 //   - A link, in names such as [Config.MaxLinks], is a websocket connection.
 //   - A view is a [Client] returned by [Client.With]. It shares the original's connection and
 //     adds call options.
-//   - A mounted node is served by your own HTTP server, as an [net/http.Handler], instead of
-//     listening on a port itself.
+//   - A mounted node is served by your own HTTP server, through [Server.HTTP], instead of
+//     listening on a port itself. See [WithMount].
 //
 // # Overview
 //

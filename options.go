@@ -110,8 +110,8 @@ func WithListener(l net.Listener) ServerOption {
 }
 
 // WithMount embeds the node in an existing HTTP server. The node does not listen; the
-// server must route the path of url to [Server.ServeHTTP]. Clients and other nodes reach
-// the node at url, such as wss://api.example.com/mpreg.
+// server must route the path of url, and everything below it, to [Server.HTTP]. Clients and
+// other nodes reach the node at url, such as wss://api.example.com/mpreg.
 func WithMount(url string) ServerOption {
 	return serverOption(func(o *serverSettings) { o.node.Mounted, o.node.MountURL = true, url })
 }

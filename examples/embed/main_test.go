@@ -26,7 +26,7 @@ POST /orders {"product":"gold","quantity":1}: 404 {"error":"\"gold\" is not sold
 orders.place over WebSocket: order 2, 2 coffee, 900 cents
 orders.place over WebSocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)
 GET /orders: 200 [{"id":1,"product":"tea","quantity":3,"cents":960},{"id":2,"product":"coffee","quantity":2,"cents":900}]
-GET /mpreg: 426 this is an mpreg node: connect with a WebSocket client
+GET /mpreg/readyz: 200 ok
 `
 
 func TestRun(t *testing.T) {

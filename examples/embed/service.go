@@ -15,9 +15,9 @@ import (
 // drained.
 const stopTimeout = 10 * time.Second
 
-// service is an HTTP server with a node mounted on one route. /health and
-// /orders are JSON routes, and /mpreg accepts WebSocket connections from mpreg
-// clients.
+// service is an HTTP server with a node mounted at /mpreg. /health and /orders
+// are its own JSON routes. The node accepts WebSocket connections at /mpreg,
+// and serves its HTTP API and health checks below that path.
 type service struct {
 	listener net.Listener
 	web      *http.Server
@@ -27,7 +27,7 @@ type service struct {
 // newService returns a service that serve will run on l.
 func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	node, err := mpreg.NewServer(mpreg.Config{Name: "orders"},
-		mpreg.WithMount("ws://"+l.Addr().String()+"/mpreg"), // the public URL of the /mpreg route below
+		mpreg.WithMount("ws://"+l.Addr().String()+"/mpreg"), // the public URL of the /mpreg routes below
 		mpreg.WithLogger(log.With("part", "mpreg")))
 	if err != nil {
 		return nil, err
@@ -45,7 +45,8 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	mux.HandleFunc("GET /health", api.health)
 	mux.HandleFunc("GET /orders", api.listOrders)
 	mux.HandleFunc("POST /orders", api.placeOrder)
-	mux.Handle("/mpreg", node)
+	mux.Handle("/mpreg", node.HTTP()) // WebSocket clients do not follow a redirect to /mpreg/
+	mux.Handle("/mpreg/", node.HTTP())
 	web := &http.Server{
 		Handler:           mux,
 		ReadHeaderTimeout: 10 * time.Second,

@@ -124,12 +124,12 @@ func Example_functionCodec() {
 }
 
 func mountNode(mux *http.ServeMux, addr string) (*mpreg.Server, error) {
-	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithMount("ws://"+addr+"/mpreg"))
+	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithMount("ws://"+addr+"/rpc"))
 	if err != nil {
 		return nil, err
 	}
-	mux.Handle("/mpreg", server)                                   // websockets
-	mux.Handle("/node/", http.StripPrefix("/node", server.HTTP())) // optional: HTTP API and health checks
+	mux.Handle("/rpc", server.HTTP())
+	mux.Handle("/rpc/", server.HTTP())
 	return server, nil
 }
 
@@ -140,7 +140,7 @@ func Example_functionEmbed() {
 	server, err := mountNode(mux, web.Listener.Addr().String())
 	check(err)
 	post := func() {
-		resp, err := web.Client().Post(web.URL+"/node/call/mpreg.status", "application/json", nil)
+		resp, err := web.Client().Post(web.URL+"/rpc/call/mpreg.status", "application/json", nil)
 		check(err)
 		defer resp.Body.Close()
 		fmt.Println(resp.StatusCode)
