@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"log/slog"
 	"net"
+	"os"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -37,6 +40,47 @@ func check(err error) {
 	if err != nil {
 		panic(err)
 	}
+}
+
+func Example_firstService() {
+	defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelError))
+	check(os.Setenv("MPREG_PORT", "0"))
+	defer os.Unsetenv("MPREG_PORT")
+	serveShop(teaShop{})
+	// Output:
+	// 250 <nil>
+}
+
+func serveShop(impl shoppb.ShopServer) {
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		log.Fatal(err)
+	}
+	server, err := mpreg.NewServer(cfg)
+	if err != nil {
+		log.Fatal(err)
+	}
+	shoppb.RegisterShopServer(mpreggrpc.Registrar{
+		Server:            server,
+		UnaryInterceptors: []grpc.UnaryServerInterceptor{authenticate},
+	}, impl)
+	ctx, stop := context.WithCancel(context.Background())
+	var node sync.WaitGroup
+	node.Go(func() {
+		if err := server.Serve(ctx); err != nil {
+			log.Fatal(err)
+		}
+	})
+	defer node.Wait()
+	defer stop()
+
+	check(server.Ready(ctx))
+	client := mpreg.NewClient(server.URL())
+	defer client.Close()
+	user, request := "ann", &shoppb.QuoteRequest{Product: "tea"}
+	shop := shoppb.NewShopClient(mpreggrpc.Conn{Client: client})
+	price, err := shop.Quote(ctx, request, mpreggrpc.With(mpreg.Key(user)))
+	fmt.Println(price.GetCents(), err)
 }
 
 func Example_migration() {
