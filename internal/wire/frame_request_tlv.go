@@ -252,7 +252,7 @@ func (f *Frame) headerTLVs(headers map[string]string) {
 }
 
 // tagNames maps request tags to their names in errors: the JSON field if there is one, and otherwise the
-// name in docs/protocol/binary.md.
+// name in docs/protocol.
 var tagNames = [...]string{
 	tagTraceparent: "traceparent", tagNode: "node", tagHeader: "headers", tagCluster: "cluster_id",
 	tagCaller: "caller", tagAccept: "accept", tagU: "u", tagStream: "stream", tagEvents: "events",

@@ -6,7 +6,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Errors name a tag as docs/protocol/binary.md does.
+// Errors name a tag as docs/protocol does.
 func TestErrorsNameRequestTags(t *testing.T) {
 	// call returns the body of a CALL of "f", without a timeout, that has count tags.
 	call := func(count byte, tags ...byte) []byte {
