@@ -154,7 +154,7 @@ func (c *Cluster) monitorsOf(m *Member, q *route.Query) []*Member {
 		return reachable && relay != m && relay.ID != q.From && !c.machine.Reported(m.ID, relay.ID)
 	}
 	var linked, others []*Member
-	for _, id := range c.machine.Observers(m.ID) {
+	for _, id := range c.machine.Monitors(m.ID) {
 		relay := c.members[id]
 		switch {
 		case relay == nil, !usable(relay):

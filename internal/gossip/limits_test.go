@@ -159,7 +159,7 @@ func TestUnlinkedAndMalformedMessages(t *testing.T) {
 	if got := l.member("self").Parts; len(got) != 1 || got[0] != "body of self" {
 		t.Errorf("%q", got)
 	}
-	if v := l.m.Observers("unknown"); v != nil {
+	if v := l.m.Monitors("unknown"); v != nil {
 		t.Errorf("%v", v)
 	}
 }

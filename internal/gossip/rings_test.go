@@ -11,10 +11,10 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// TestObservers: nodes with the same view agree which nodes monitor which. Up to 16
+// TestMonitors: nodes with the same view agree which nodes monitor which. Up to 16
 // nodes all monitor each other. In larger clusters a node has at most 8 monitors, and
 // nodes that can be dialed monitor each other or not at all.
-func TestObservers(t *testing.T) {
+func TestMonitors(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := ids(rapid.IntRange(2, 60).Draw(t, "nodes"))
 		hidden := make(map[string]bool) // can't be dialed
@@ -46,8 +46,8 @@ func TestObservers(t *testing.T) {
 
 		monitors := make(map[string][]string)
 		for _, id := range all {
-			monitors[id] = a.m.Observers(id)
-			if diff := cmp.Diff(monitors[id], b.m.Observers(id)); diff != "" {
+			monitors[id] = a.m.Monitors(id)
+			if diff := cmp.Diff(monitors[id], b.m.Monitors(id)); diff != "" {
 				t.Fatalf("of %s: %s", id, diff)
 			}
 		}
@@ -102,7 +102,7 @@ func TestWantedLinks(t *testing.T) {
 		return ids
 	}
 	var lower, rest []string
-	for _, id := range l.m.Observers("n020") {
+	for _, id := range l.m.Monitors("n020") {
 		if id != others[0] {
 			rest = append(rest, id)
 			if id > "n020" {

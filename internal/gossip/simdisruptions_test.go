@@ -96,7 +96,7 @@ func (s *scenario) partial() {
 func (s *scenario) flap() {
 	w := s.w
 	p := s.pick()
-	to := p.machine.Observers(p.id)
+	to := p.machine.Monitors(p.id)
 	x, y := p.host.index, w.oracle.running[to[0]][0].host.index
 	before := w.oracle.deaths
 	for range 8 {
@@ -124,7 +124,7 @@ func (s *scenario) massCrash() {
 	}
 	doomed := func(limit int) []*process {
 		var out []*process
-		if monitors := x.machine.Observers(x.id); len(monitors) < limit {
+		if monitors := x.machine.Monitors(x.id); len(monitors) < limit {
 			for _, id := range monitors {
 				out = append(out, w.oracle.running[id][0])
 			}
