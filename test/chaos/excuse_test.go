@@ -57,6 +57,17 @@ var excuses = []excuse{
 		},
 	},
 	{
+		name:   "isolated retry",
+		reason: "the calls of a crashed worker are retried one at a time on each worker, so that a fatal one takes no others with it",
+		applies: func(o *oracle, f failure) bool {
+			if !f.late || o.class != workerKill || !o.retried(f.probe) {
+				return false
+			}
+			bound := o.bound(f.probe, o.timeline, o.competitors(f.probe))
+			return f.took <= bound+o.isolationWait(f.probe)
+		},
+	},
+	{
 		name:   "HTTP request to a stopping node",
 		reason: "without LameDuck, a request that is in transit when its node stops is not executed; it must succeed on another node",
 		applies: func(o *oracle, f failure) bool {
@@ -94,6 +105,26 @@ var excuses = []excuse{
 			return timedOut && o.class == oneHang && o.mayHaveHung(f.probe)
 		},
 	},
+}
+
+// retried reports whether a command of p started more often than it has calls.
+func (o *oracle) retried(p *probe) bool {
+	for i, c := range p.graph.commands {
+		if len(o.ledger.starts(c.work.Key)) > p.graph.width(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// isolationWait returns how long the retry of p may have waited for those of other probes.
+func (o *oracle) isolationWait(p *probe) (wait time.Duration) {
+	for _, other := range o.probes {
+		if other != p && o.retried(other) {
+			wait += o.healthyTime(other.graph)
+		}
+	}
+	return min(wait, o.deadline(p.call)/2)
 }
 
 // streamsInput reports whether the last command of a request reads its input as a stream, rather than
