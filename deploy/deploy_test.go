@@ -179,7 +179,7 @@ func TestKubernetesMemory(t *testing.T) {
 		t.Errorf("the pod requests %d MiB and may use %d MiB", requested/mib, sum/mib)
 	}
 	i := slices.IndexFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == "tmp" })
-	tmp, spill := pod.Volumes[i].EmptyDir, setting("MPREG_MAX_LEASE_BYTES")
+	tmp, spill := pod.Volumes[i].EmptyDir, 2*setting("MPREG_MAX_LEASE_BYTES")
 	if tmp.Medium != core.StorageMediumDefault || tmp.SizeLimit == nil || tmp.SizeLimit.Value() <= spill {
 		t.Errorf("the volume %v must be on disk and hold more than %d MiB", tmp, spill/mib)
 	}

@@ -63,7 +63,7 @@ spec:
             - {name: MPREG_MAX_LINKS, value: "2048"}
             - {name: MPREG_LEASE_MEMORY_BYTES, value: 64MiB}
             - {name: GOMEMLIMIT, value: 900MiB}
-            - {name: MPREG_MAX_LEASE_BYTES, value: 2GiB} # must fit into the volume tmp
+            - {name: MPREG_MAX_LEASE_BYTES, value: 1GiB} # twice this must fit into the volume tmp
           ports:
             - {name: mpreg, containerPort: 6747}
           livenessProbe:
