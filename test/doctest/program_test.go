@@ -81,9 +81,10 @@ func followOneNode(t *testing.T, pages document) {
 func followShards(t *testing.T, pages document) {
 	pages.text = built(pages.text)
 	start := pages.section(t, "Start three shards")
+	session(t, start)
 	stops := terminals(t, start.block(t, "sh"), os.Interrupt)
 	awaitCommand(t, "mpreg call search x --loc shard=1 && mpreg call search x --loc shard=2")
-	session(t, start)
+	session(t, pages.section(t, "Call the shards"))
 	session(t, pages.section(t, "Search and merge in one request"))
 
 	stops[2]()
