@@ -24,7 +24,7 @@ func echoTasks(callers ...int) func(settings) []task {
 
 // rivals are the contenders whose calls/s are compared with those of all
 // others.
-var rivals = []string{netRPC.name, jsonRPC.name, natsMicro.name, grpcGo.name}
+var rivals = []string{netRPC.name, grpcGo.name}
 
 func echoTables(s settings, results []*result) []table {
 	t := table{

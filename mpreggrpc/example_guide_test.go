@@ -36,6 +36,10 @@ func authenticate(ctx context.Context, request any, _ *grpc.UnaryServerInfo, nex
 	return next(ctx, request)
 }
 
+func authenticateStream(service any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	return next(service, stream)
+}
+
 func check(err error) {
 	if err != nil {
 		panic(err)
@@ -61,8 +65,9 @@ func serveShop(impl shoppb.ShopServer) {
 		log.Fatal(err)
 	}
 	shoppb.RegisterShopServer(mpreggrpc.Registrar{
-		Server:            server,
-		UnaryInterceptors: []grpc.UnaryServerInterceptor{authenticate},
+		Server:             server,
+		UnaryInterceptors:  []grpc.UnaryServerInterceptor{authenticate},
+		StreamInterceptors: []grpc.StreamServerInterceptor{authenticateStream},
 	}, impl)
 	ctx, stop := context.WithCancel(context.Background())
 	var node sync.WaitGroup
