@@ -67,3 +67,17 @@ func TestSeedThatReturns(t *testing.T) {
 		}
 	})
 }
+
+// TestOwnURLAsSeed checks that a seed that turns out to be the node itself is no error, because all nodes may share one list.
+func TestOwnURLAsSeed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1, mpregtest.Config(func(_ int, cfg *mpreg.Config) {
+			cfg.Peers = []string{"ws://node-0/alias"}
+		}))
+		testkit.Pass(time.Minute)
+		server := c.Node(0).Server()
+		if got := server.Status().Seeds[0]; got.Error != "" || got.Node != server.ID() {
+			t.Errorf("got %+v, want the node's own ID and no error", got)
+		}
+	})
+}
