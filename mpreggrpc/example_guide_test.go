@@ -46,16 +46,13 @@ func check(err error) {
 	}
 }
 
+//nolint:gocritic // as in the guide, where an error ends the program
 func Example_firstService() {
 	defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelError))
 	check(os.Setenv("MPREG_PORT", "0"))
 	defer os.Unsetenv("MPREG_PORT")
-	serveShop(teaShop{})
-	// Output:
-	// 250 <nil>
-}
+	impl := teaShop{}
 
-func serveShop(impl shoppb.ShopServer) {
 	cfg, err := mpreg.ConfigFromEnv()
 	if err != nil {
 		log.Fatal(err)
@@ -86,6 +83,8 @@ func serveShop(impl shoppb.ShopServer) {
 	shop := shoppb.NewShopClient(mpreggrpc.Conn{Client: client})
 	price, err := shop.Quote(ctx, request, mpreggrpc.With(mpreg.Key(user)))
 	fmt.Println(price.GetCents(), err)
+	// Output:
+	// 250 <nil>
 }
 
 func Example_migration() {

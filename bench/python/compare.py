@@ -21,6 +21,10 @@ from typing import IO, Any, cast
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
+HEADER = """\
+| Echo | mpreg: client + node + worker, ms | grpcio: client + server, ms | Calls per CPU second, vs grpcio |
+|---|--:|--:|--:|"""
+
 # The title, and the payload, number of calls and number of concurrent callers.
 ROWS = [
     ("10 MB float32 array", "array 8 1"),
@@ -72,8 +76,7 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         mpreg = Contender(stack, args.node)
         grpcio = Contender(stack, None)
-        print("| Echo | mpreg: client + node + worker, ms | grpcio: client + server, ms | Calls per CPU second, vs grpcio |")
-        print("|---|--:|--:|--:|")
+        print(HEADER)
         for title, task in ROWS:
             ours, theirs = [], []
             for _ in range(args.rounds):
