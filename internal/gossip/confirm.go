@@ -38,6 +38,8 @@ func (m *Machine) handleConfirmation(c *wire.Confirmation, from *link) {
 			delete(pending.children, from.id)
 			m.checkConfirmation(c.ID)
 		}
+	case pending != nil && pending.version == c.Version && pending.parent == from.id:
+		// The parent has repeated its request on a replaced link, and still gets the deferred response.
 	case r == nil, r == m.self, c.Version <= r.confirming: // only the first request gets a deferred response
 		m.sendConfirmation(from, wire.Confirmation{ID: c.ID, Version: c.Version, Response: true})
 	default:
@@ -88,10 +90,11 @@ func (m *Machine) checkConfirmations() {
 	}
 }
 
-// resendConfirmations repeats the requests that may have been lost with the link that l replaces.
+// resendConfirmations repeats the requests that may have been lost with the link that l replaces, and their records.
 func (m *Machine) resendConfirmations(l *link) {
 	for _, id := range slices.Sorted(maps.Keys(m.confirmations)) {
 		if c := m.confirmations[id]; c.children[l.id] {
+			l.addRecord(id, 0)
 			m.sendConfirmation(l, wire.Confirmation{ID: id, Version: c.version})
 		}
 	}

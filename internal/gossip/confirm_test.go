@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -91,6 +92,38 @@ func TestConfirmationSurvivesReplacedLink(t *testing.T) {
 	l.drop("a", gossip.Closed)
 	l.link("a")
 	l.wantConfirmations(t, "a", confirmations("self", false))
+}
+
+// A parent repeats its request on a replaced link. An immediate response would confirm nodes that have not responded.
+func TestParentRepeatsConfirmationRequest(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers("parent", "child")
+	l.deliver("parent", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}, Confirmations: confirmations("new", false)})
+	l.deliverMetadata("parent", "new")
+	l.link("parent")
+	l.deliver("parent", &wire.Gossip{Confirmations: confirmations("new", false)})
+	l.wantConfirmations(t, "parent", nil)
+	l.deliver("child", &wire.Gossip{Confirmations: confirmations("new", true)})
+	l.wantConfirmations(t, "parent", confirmations("new", true))
+
+	l.link("parent") // the response may have been lost
+	l.deliver("parent", &wire.Gossip{Confirmations: confirmations("new", false)})
+	l.wantConfirmations(t, "parent", confirmations("new", true))
+}
+
+// The record may have been lost with the request, and a child that does not know the node responds at once.
+func TestResentConfirmationRequestCarriesRecord(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers("parent", "child")
+	l.deliver("parent", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}, Confirmations: confirmations("new", false)})
+	l.wantConfirmations(t, "child", confirmations("new", false))
+	l.link("child")
+	l.advance(10 * time.Millisecond)
+	sent := l.sentTo("child")
+	hasRecord := slices.ContainsFunc(sent.Records, func(r wire.Record) bool { return r.ID == "new" })
+	if !hasRecord || len(sent.Confirmations) != 1 {
+		t.Errorf("sent %+v, want the record and the request", sent)
+	}
 }
 
 func TestExpectsMetadata(t *testing.T) {
