@@ -67,6 +67,19 @@ func (l *ledger) starts(key string) []string {
 	return slices.Clone(l.started[key])
 }
 
+// repeats describes the commands that were started more than once.
+func (l *ledger) repeats() (found []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for key, nodes := range l.started {
+		if len(nodes) > 1 {
+			found = append(found, fmt.Sprintf("%s ran at %v", key, nodes))
+		}
+	}
+	slices.Sort(found)
+	return found
+}
+
 // runs reports whether a command runs now.
 func (l *ledger) runs(key string) bool {
 	l.mu.Lock()

@@ -82,10 +82,9 @@ func runPages(t *testing.T, r *rand.Rand) {
 		}
 	}
 	pages.Wait()
-	for key, nodes := range l.started {
-		if len(nodes) > 1 {
-			t.Errorf("%s ran at %v", key, nodes)
-		}
+	<-time.After(time.Minute) // a call that its page has given up on may still arrive
+	for _, repeat := range l.repeats() {
+		t.Error(repeat)
 	}
 }
 
