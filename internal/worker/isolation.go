@@ -66,6 +66,8 @@ type isolation struct {
 	// The call that started last before a crash is its likeliest cause, so it comes first, and does not end up among those
 	// that share a worker. The node's limit on calls in flight bounds the length.
 	waiting []*suspect
+
+	turnEnded chan struct{} // see tryTurn; nil if no call waits for its turn
 }
 
 // admit waits until s has a worker, or there is none that it could use. Unless it fails, the caller must call release.
@@ -186,6 +188,7 @@ func (i *isolation) release(s *suspect) {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	i.removeNeighbors(s.call)
 	i.running[s.worker] = slices.DeleteFunc(i.running[s.worker], func(other *suspect) bool { return other == s })
 	if len(i.running[s.worker]) > 0 {
 		return
@@ -212,6 +215,7 @@ func (i *isolation) endHedged(w *Worker, number uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	at := i.hedgedBefore(w, number)
+	i.removeNeighbors(i.hedged[w][at].call)
 	i.hedged[w] = slices.Delete(i.hedged[w], at, at+1)
 	if len(i.hedged[w]) == 0 {
 		delete(i.hedged, w)
@@ -272,6 +276,7 @@ func (i *isolation) tryAdmit(s *suspect) bool {
 	if i.rivals(s, w) > 0 {
 		return false
 	}
+	i.addNeighbors(s, w)
 	i.assign(s, w)
 	return true
 }

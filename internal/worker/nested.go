@@ -16,24 +16,47 @@ type Parent struct {
 	Context context.Context
 	Crashes uint8 // of its earlier attempts, which count against its nested calls too
 
-	state *callState
+	state    *callState
+	isolated bool // the attempt may have neighbors; see turn
+	ended    bool
 }
 
-// BeginNested returns the call with the id u, and reports whether the worker is running it. If so, the caller must call
+// BeginNested returns the call with the id u, or nil if the worker is not running it. The caller must call
 // [Parent.EndNested] when the request has finished.
-func (w *Worker) BeginNested(u string) (Parent, bool) {
+func (w *Worker) BeginNested(u string) *Parent {
+	p := w.addNested(u)
+	if p != nil && p.isolated {
+		p.state.isolation.yield(p.state)
+	}
+	return p
+}
+
+func (w *Worker) addNested(u string) *Parent {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	c, ok := w.calls[u]
 	if !ok {
-		return Parent{}, false
+		return nil
 	}
 	c.state.nested.Add(1)
-	return Parent{Context: c.ctx, Crashes: c.crashes, state: c.state}, true
+	return &Parent{Context: c.ctx, Crashes: c.crashes, state: c.state, isolated: c.crashes > 0 || c.state.Crashes.Hedged}
 }
 
-// EndNested undoes [Worker.BeginNested].
-func (p Parent) EndNested() { p.state.nested.Add(-1) }
+// Resume waits until the worker may have the response to the request, whose context is ctx. That takes time only after a
+// crash. It calls handOff before it blocks.
+func (p *Parent) Resume(ctx context.Context, handOff func()) {
+	if p.isolated {
+		p.state.isolation.takeTurn(ctx, p.state, handOff, p.EndNested)
+	}
+}
+
+// EndNested undoes [Worker.BeginNested]. It is idempotent.
+func (p *Parent) EndNested() {
+	if !p.ended {
+		p.ended = true
+		p.state.nested.Add(-1)
+	}
+}
 
 // awaitsNested reports whether a request on behalf of the call is running.
 func (c *callState) awaitsNested() bool { return c.nested.Load() > 0 }

@@ -20,8 +20,8 @@ func newTestWorker() *Worker {
 func TestDeliverOnce(t *testing.T) {
 	w := newTestWorker()
 	replies := make(chan callReply, 1)
-	u, _ := w.addCall(pendingCall{reply: replies, ctx: t.Context(), state: new(callState)})
-	if parent, _ := w.BeginNested(u); parent.Context != t.Context() {
+	u, _ := w.addCall(pendingCall{reply: replies, ctx: t.Context(), state: &callState{ExternalCall: new(registry.ExternalCall)}})
+	if parent := w.BeginNested(u); parent.Context != t.Context() {
 		t.Error("BeginNested did not return the context of the pending call")
 	}
 	message := []byte("result")
@@ -32,7 +32,7 @@ func TestDeliverOnce(t *testing.T) {
 	if got := string((<-replies).message); got != "result" {
 		t.Errorf("got %q, want result", got)
 	}
-	if _, pending := w.BeginNested(u); pending || w.Deliver(u, link.Binary, message) {
+	if w.BeginNested(u) != nil || w.Deliver(u, link.Binary, message) {
 		t.Error("the call is still pending after its response")
 	}
 }

@@ -76,6 +76,71 @@ func TestNestedCallSharesCountWithCaller(t *testing.T) {
 	})
 }
 
+// TestRetriesTakeTurns has a retry whose nested call returns while the nested call of another retry runs on its worker.
+// If it resumed at once, a crash would count against both.
+func TestRetriesTakeTurns(t *testing.T) {
+	const outer = `{"fun":"outer","idempotent":true}`
+	nest := func(w testkit.Worker, parent testkit.WorkerCall, function string) {
+		w.Send(fmt.Sprintf(`{"role":"rpc","u":%q,"on_behalf_of":%[1]q,"cmds":[{"name":"a","fun":%q}]}`, parent.U, function))
+	}
+	for _, test := range []struct {
+		name    string
+		endTurn func(shared testkit.Worker, f testkit.WorkerCall) // nil to crash the worker
+		delay   time.Duration                                     // of the response after that
+	}{
+		{"the other crashes the worker", nil, 0},
+		{"the other returns", func(w testkit.Worker, f testkit.WorkerCall) { w.Respond(f, "1") }, 0},
+		{"the other waits too", func(w testkit.Worker, f testkit.WorkerCall) { nest(w, f, "hang") }, 0},
+		{"the other takes too long", func(testkit.Worker, testkit.WorkerCall) {}, 3 * time.Second},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+					return errors.Join(
+						s.Register("slow", func() { testkit.Pass(time.Second) }),
+						s.Register("hang", func(ctx context.Context) { <-ctx.Done() }))
+				}))
+				start := func(offers string) testkit.Worker {
+					w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
+					w.Register(offers)
+					return w
+				}
+				first := start(outer)
+				results := make(chan error, 2)
+				for i := range cap(results) {
+					go func() {
+						_, err := c.Client().With(mpreg.Timeout(9*time.Second)).Call(t.Context(), "outer", i)
+						results <- err
+					}()
+					first.NextCall()
+				}
+				shared, other := start(outer+","+idempotentF), start(outer)
+				_ = first.Close()
+				innocent := shared.NextCall()
+				nest(shared, innocent, "slow")
+				nest(other, other.NextCall(), "f")
+				f := shared.NextCall()
+				testkit.Pass(1750 * time.Millisecond) // "slow" returned a second ago
+
+				if test.endTurn == nil {
+					replacement := start(outer)
+					_ = shared.Close()
+					shared = replacement
+					innocent = shared.NextCall()
+				} else {
+					began := time.Now()
+					test.endTurn(shared, f)
+					if response := shared.Receive(); response.Error != nil || time.Since(began) != test.delay { // on the fake clock
+						t.Errorf("got %s after %v", response.Text, time.Since(began))
+					}
+				}
+				shared.Respond(innocent, "1")
+				testkit.Must(t, <-results)
+			})
+		})
+	}
+}
+
 // TestFatalNestedCallCostsTwoWorkers spreads chains of nested calls over random nodes and workers. One chain ends in a fatal
 // call, and the others must succeed without a long wait.
 func TestFatalNestedCallCostsTwoWorkers(t *testing.T) {
