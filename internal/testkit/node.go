@@ -89,18 +89,35 @@ func Listen(t testing.TB) (l net.Listener, url string) {
 
 // FreePort returns a port of the loopback interface for a program that binds it later. The system
 // does not hand out such low ports by itself, so no connection of another test takes it meanwhile.
+// Nor does FreePort in another process, because the test holds the UDP port of that number.
 func FreePort(t testing.TB) string {
 	t.Helper()
 	const first, count = 10_000, 20_000
 	for range count {
 		port := strconv.FormatInt(first+(int64(os.Getpid())*101+portsTried.Add(1))%count, 10)
-		if l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:"+port); err == nil {
-			Must(t, l.Close())
+		if reserve(t, "127.0.0.1:"+port) {
 			return port
 		}
 	}
 	t.Fatal("no free port")
 	return ""
+}
+
+// reserve reports whether a TCP address is free and not reserved, and then reserves it until the test ends.
+func reserve(t testing.TB, address string) bool {
+	t.Helper()
+	var lc net.ListenConfig
+	reservation, err := lc.ListenPacket(t.Context(), "udp", address)
+	if err != nil {
+		return false
+	}
+	t.Cleanup(func() { _ = reservation.Close() })
+	l, err := lc.Listen(t.Context(), "tcp", address)
+	if err != nil {
+		return false
+	}
+	Must(t, l.Close())
+	return true
 }
 
 var portsTried atomic.Int64
