@@ -96,6 +96,7 @@ func FreePort(t testing.TB) string {
 	for range count {
 		port := strconv.FormatInt(first+(int64(os.Getpid())*101+portsTried.Add(1))%count, 10)
 		if reserve(t, "127.0.0.1:"+port) {
+			AwaitClosed(t, port)
 			return port
 		}
 	}
@@ -121,6 +122,19 @@ func reserve(t testing.TB, address string) bool {
 }
 
 var portsTried atomic.Int64
+
+// AwaitClosed waits until a port of the loopback interface can be bound again, after the test has closed its listener.
+// A child process that another test starts keeps the listener open between its fork and exec.
+func AwaitClosed(t testing.TB, port string) {
+	t.Helper()
+	Eventually(t, "port "+port+" is closed", func() bool {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", "127.0.0.1:"+port)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err != nil
+	})
+}
 
 // Status returns the node's answer to mpreg.status.
 func Status(t testing.TB, s *mpreg.Server) mpreg.Status {

@@ -6,10 +6,10 @@ import (
 	"bufio"
 	"encoding/json"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -36,15 +36,10 @@ func startProcesses(t *testing.T, n int, seed uint64) *processes {
 	t.Helper()
 	p := &processes{t: t, seed: seed, nodes: make([]*nodeProcess, n)}
 	dir := t.TempDir()
-	var listeners []net.Listener
 	for i := range n {
-		l, _ := testkit.Listen(t)
-		listeners = append(listeners, l) // all are open, so that no two have the same port
-		p.ports = append(p.ports, l.Addr().(*net.TCPAddr).Port)
+		port, _ := strconv.Atoi(testkit.FreePort(t))
+		p.ports = append(p.ports, port)
 		p.ledgers = append(p.ledgers, filepath.Join(dir, nodeName(i)))
-	}
-	for _, l := range listeners {
-		testkit.Must(t, l.Close())
 	}
 	for i := range n {
 		p.start(i)

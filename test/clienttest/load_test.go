@@ -41,6 +41,7 @@ func TestRollingRestart(t *testing.T) {
 		for i := range nodes {
 			l.awaitProgress()
 			testkit.Must(t, stops[i]())
+			testkit.AwaitClosed(t, ports[i])
 			startNode(i)
 			for _, other := range nodes {
 				testkit.Eventually(t, "the new node has joined", func() bool {
