@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestAnyOf authenticates callers by token, certificate and JWT on one node.
@@ -34,7 +35,7 @@ func TestAnyOf(t *testing.T) {
 		return mpreg.Identity{Name: name}, nil
 	})
 	testkit.Must(t, err)
-	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, mpreg.WithAuthenticator(mpreg.AnyOf(
+	s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, mpreg.WithAuthenticator(mpreg.AnyOf(
 		mpreg.TokenHolder(mpreg.Identity{Name: "ann"}, "a", "b"), access.Certificate("CN=billing", mpreg.Identity{Name: "billing"}), staff)))
 	testkit.Must(t, s.Register("who", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name }))
 
@@ -48,7 +49,7 @@ func TestAnyOf(t *testing.T) {
 		cert, key := ca.Issue(row.certificate)
 		tls, err := mpreg.TLSFromFiles(mpreg.TLSFiles{Cert: cert, Key: key, CA: ca.File})
 		testkit.Must(t, err)
-		got, err := mpreg.Call[string](t.Context(), testkit.Connect(t, s.URL(), tls, mpreg.WithToken(row.token)), "who")
+		got, err := mpreg.Call[string](t.Context(), nodetest.Connect(t, s.URL(), tls, mpreg.WithToken(row.token)), "who")
 		if got != row.want || (row.want == "") != errors.Is(err, mpreg.Unauthenticated) {
 			t.Errorf("%+v: %q, %v", row, got, err)
 		}

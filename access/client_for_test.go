@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // shop starts a node that enforces an access file with these entries. It has the functions order.list,
@@ -24,7 +25,7 @@ func shop(t *testing.T, entries ...string) (*mpreg.Server, *testkit.Journal) {
 	policy, err := access.Open(file)
 	testkit.Must(t, err)
 	log := &testkit.Journal{All: true}
-	s := testkit.Serve(t, mpreg.Config{}, policy.Options(log.Logger())...)
+	s := nodetest.Serve(t, mpreg.Config{}, policy.Options(log.Logger())...)
 	s.MustRegister("order.list", func() string { return "orders" })
 	s.MustRegister("account.transfer", func(string) { t.Error("account.transfer ran") })
 	s.MustRegister("account.upload", func(io.Reader) { t.Error("account.upload ran") })

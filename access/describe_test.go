@@ -5,20 +5,21 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestDescribeHidesNodes(t *testing.T) {
-	behind := testkit.NewServer(t, mpreg.Config{Name: "behind"})
+	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind"})
 	testkit.Must(t, behind.Register("f", func(int) {}))
-	testkit.Run(t, behind)
+	nodetest.Run(t, behind)
 	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}}, new(testkit.Journal),
 		entry("app", "app", `call = ["f"]`),
 		entry("ops", "ops", `call = ["f", "mpreg.peers"]`))
 	testkit.Must(t, s.Register("f", func(string) {}))
-	testkit.Run(t, s)
-	testkit.Acquainted(t, s, behind)
+	nodetest.Run(t, s)
+	nodetest.Acquainted(t, s, behind)
 	for token, want := range map[string]int{"app": 0, "ops": 1} {
-		client := testkit.Connect(t, s.URL(), mpreg.WithToken(token))
+		client := nodetest.Connect(t, s.URL(), mpreg.WithToken(token))
 		list, err := mpreg.Call[[]mpreg.Description](t.Context(), client, "mpreg.describe", "f")
 		if err != nil || len(list) != 2 || len(list[0].Nodes) != want || len(list[1].Nodes) != want {
 			t.Errorf("%s got %+v, %v; want 2 versions with %d nodes each", token, list, err, want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestNestedCalls checks whose permissions apply to the calls of a Go function and of a worker.
@@ -24,8 +25,8 @@ func TestNestedCalls(t *testing.T) {
 	testkit.Must(t, s.Register("go", func(ctx context.Context) (int, error) {
 		return mpreg.Call[int](ctx, mpreg.FromContext(ctx), "echo", 1)
 	}))
-	testkit.Run(t, s)
-	outer := testkit.Connect(t, s.URL(), mpreg.WithToken("outer"))
+	nodetest.Run(t, s)
+	outer := nodetest.Connect(t, s.URL(), mpreg.WithToken("outer"))
 	if _, err := outer.Call(t.Context(), "go"); err != nil {
 		t.Errorf("nested call of a Go function: %v", err)
 	}
@@ -37,7 +38,7 @@ func TestNestedCalls(t *testing.T) {
 		name    string
 		client  *mpreg.Client
 		allowed bool
-	}{{"outer", outer, false}, {"both", testkit.Connect(t, s.URL(), mpreg.WithToken("both")), true}, {"in process", s.Client(), true}} {
+	}{{"outer", outer, false}, {"both", nodetest.Connect(t, s.URL(), mpreg.WithToken("both")), true}, {"in process", s.Client(), true}} {
 		result := testkit.Later(func() (mpreg.Value, error) { return row.client.Call(t.Context(), "work") })
 		call := worker.NextCall()
 		worker.Send(fmt.Sprintf(`{"role":"rpc","u":"n","on_behalf_of":%q,"cmds":[{"name":"a","fun":"echo","args":[1]}]}`, call.U))
@@ -56,10 +57,10 @@ func TestAuditOnNode(t *testing.T) {
 		log := &testkit.Journal{All: true}
 		network := testkit.NewNetwork("node")
 		options := guard(t, log, "audit = ['echo']", entry("none", "none", ""), entry("slow", "slow", "call = ['echo']\nrate = 0.001"))
-		s := testkit.NewServer(t, mpreg.Config{}, append(options, mpreg.WithListener(network["node"]))...)
-		stop := testkit.Run(t, s)
-		none := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("none"))
-		slow := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("slow"))
+		s := nodetest.NewServer(t, mpreg.Config{}, append(options, mpreg.WithListener(network["node"]))...)
+		stop := nodetest.Run(t, s)
+		none := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("none"))
+		slow := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.WithToken("slow"))
 		for range refusals {
 			if _, err := none.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
 				t.Fatal(err)

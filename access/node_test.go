@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // entry returns an access file entry for a caller with a token.
@@ -33,17 +34,17 @@ func gateway(t *testing.T, entries ...string) (url, file string, log *testkit.Jo
 	write(t, file, append([]string{"audit = [\"invoice.*\"]", entry("nodes", "cluster", "node = true")}, entries...)...)
 	tokens := filepath.Join(t.TempDir(), "token")
 	testkit.Must(t, os.WriteFile(tokens, []byte("cluster"), 0o600))
-	behind := testkit.NewServer(t, mpreg.Config{Name: "behind", TokenFile: tokens})
+	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind", TokenFile: tokens})
 	for _, name := range []string{"invoice.pay", "rows"} {
 		testkit.Must(t, behind.Register(name, func() string { return name }, "eu"))
 		testkit.Must(t, behind.Register(name, func() string { return name }, "us"))
 	}
-	testkit.Run(t, behind)
+	nodetest.Run(t, behind)
 	policy, err := access.Open(file)
 	testkit.Must(t, err)
 	options := append(policy.Options(log.Logger()), mpreg.WithLogger(log.Logger()))
-	s := testkit.Serve(t, mpreg.Config{Name: "gateway", TokenFile: tokens, Peers: []string{behind.URL()}}, options...)
-	testkit.Acquainted(t, s, behind)
+	s := nodetest.Serve(t, mpreg.Config{Name: "gateway", TokenFile: tokens, Peers: []string{behind.URL()}}, options...)
+	nodetest.Acquainted(t, s, behind)
 	return s.URL(), file, log
 }
 
@@ -52,7 +53,7 @@ func TestGateway(t *testing.T) {
 	url, _, log := gateway(t,
 		entry("billing", "b", "call = [\"invoice.*\", \"GET /secret\"]\nat = [\"eu\"]"),
 		entry("slow", "s", "call = [\"echo\"]\nrate = 0.001"))
-	billing := testkit.Connect(t, url, mpreg.WithToken("b"))
+	billing := nodetest.Connect(t, url, mpreg.WithToken("b"))
 	for _, row := range []struct {
 		call  string
 		locs  []string
@@ -82,13 +83,13 @@ func TestGateway(t *testing.T) {
 		t.Errorf("billing sees %+v", functions)
 	}
 
-	slow := testkit.Connect(t, url, mpreg.WithToken("s"))
+	slow := nodetest.Connect(t, url, mpreg.WithToken("s"))
 	_, err = slow.Call(t.Context(), "echo", 1)
 	testkit.Must(t, err)
 	if _, err := slow.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.ResourceExhausted) {
 		t.Errorf("the second call of a slow caller: %v", err)
 	}
-	if _, err := testkit.Connect(t, url, mpreg.WithToken("x")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unauthenticated) {
+	if _, err := nodetest.Connect(t, url, mpreg.WithToken("x")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unauthenticated) {
 		t.Errorf("an unknown token: %v", err)
 	}
 
@@ -102,7 +103,7 @@ func TestPages(t *testing.T) {
 	write(t, file, entry("scraper", "s", "call = [\"GET /page\"]"), entry("other", "o", "call = [\"echo\"]"))
 	policy, err := access.Open(file)
 	testkit.Must(t, err)
-	s := testkit.Serve(t, mpreg.Config{}, policy.Options(new(testkit.Journal).Logger())...)
+	s := nodetest.Serve(t, mpreg.Config{}, policy.Options(new(testkit.Journal).Logger())...)
 	s.Handle("/page", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	for _, row := range []struct {
 		method, token string
@@ -127,7 +128,7 @@ func TestPages(t *testing.T) {
 // TestFileChanges checks that a reloaded file applies to open connections.
 func TestFileChanges(t *testing.T) {
 	url, file, _ := gateway(t, entry("a", "a", "call = [\"echo\"]"))
-	a := testkit.Connect(t, url, mpreg.WithToken("a"))
+	a := nodetest.Connect(t, url, mpreg.WithToken("a"))
 	_, err := a.Call(t.Context(), "echo", 1)
 	testkit.Must(t, err)
 	write(t, file, entry("nodes", "cluster", "node = true"), entry("a", "a", "call = [\"echos\"]"))

@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // openFile returns an access file that lets the token "a" call echo twice.
@@ -31,7 +32,7 @@ func TestWrappedOptions(t *testing.T) {
 				options[i] = wrapper{options[i]}
 			}
 		}
-		client := testkit.Connect(t, testkit.Serve(t, mpreg.Config{}, options...).URL(), mpreg.WithToken("a"))
+		client := nodetest.Connect(t, nodetest.Serve(t, mpreg.Config{}, options...).URL(), mpreg.WithToken("a"))
 		for i, call := range []struct {
 			function string
 			want     error
@@ -45,8 +46,8 @@ func TestWrappedOptions(t *testing.T) {
 
 func TestLaterEntryAuthorizerReplacesFile(t *testing.T) {
 	deny := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return errors.New("closed") })
-	s := testkit.Serve(t, mpreg.Config{}, append(openFile(t).Options(nil), deny)...)
-	_, err := testkit.Connect(t, s.URL(), mpreg.WithToken("a")).Call(t.Context(), "echo", 1)
+	s := nodetest.Serve(t, mpreg.Config{}, append(openFile(t).Options(nil), deny)...)
+	_, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("a")).Call(t.Context(), "echo", 1)
 	if !errors.Is(err, mpreg.PermissionDenied) {
 		t.Errorf("got %v, want the later authorizer's refusal", err)
 	}

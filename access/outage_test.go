@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestStartDuringOutage checks that each kind of caller gets a retryable error until the provider is back.
@@ -49,8 +50,8 @@ func TestNodeOwnsRefresh(t *testing.T) {
 	fake := newFakeProvider(t, "a")
 	f, keys := openPatiently(t, fake)
 	fake.intercept(keys.provider)
-	node := testkit.NewServer(t, mpreg.Config{}, f.Options(testkit.Quiet)...)
-	stop := testkit.Run(t, node)
+	node := nodetest.NewServer(t, mpreg.Config{}, f.Options(testkit.Quiet)...)
+	stop := nodetest.Run(t, node)
 	if status := callHTTP(t, node, fake.token("a")); status != http.StatusOK || !keys.polling.Load() {
 		t.Errorf("status %d, refreshing: %v", status, keys.polling.Load())
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // openPatiently opens the provider's access file for a test in real time, in which a stall of the machine must
@@ -33,7 +34,7 @@ func serveWithProvider(t *testing.T) (*fakeProvider, *httptest.Server, *mpreg.Se
 	t.Cleanup(site.Close)
 	fake.issuer = site.URL
 	f, _ := openPatiently(t, fake)
-	return fake, site, testkit.Serve(t, mpreg.Config{HandshakeTimeout: testkit.Patience}, f.Options(testkit.Quiet)...)
+	return fake, site, nodetest.Serve(t, mpreg.Config{HandshakeTimeout: testkit.Patience}, f.Options(testkit.Quiet)...)
 }
 
 // callHTTP calls echo and returns the status.
@@ -68,7 +69,7 @@ func TestRotationUnderLoad(t *testing.T) {
 	start := time.Now()
 	var token atomic.Value
 	token.Store(fake.token("first"))
-	open := testkit.Connect(t, node.URL(), mpreg.WithToken(fake.token("first")))
+	open := nodetest.Connect(t, node.URL(), mpreg.WithToken(fake.token("first")))
 
 	ctx, stop := context.WithCancel(t.Context())
 	var callers sync.WaitGroup

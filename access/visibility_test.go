@@ -13,12 +13,13 @@ import (
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // guarded returns a node with an access file. It is not running yet.
 func guarded(t *testing.T, cfg mpreg.Config, log *testkit.Journal, entries ...string) *mpreg.Server {
 	t.Helper()
-	return testkit.NewServer(t, cfg, guard(t, log, entries...)...)
+	return nodetest.NewServer(t, cfg, guard(t, log, entries...)...)
 }
 
 // guard returns the options that enforce an access file.
@@ -35,11 +36,11 @@ func guard(t *testing.T, log *testkit.Journal, entries ...string) []mpreg.Server
 // caller with the token "app". The gateway has the other node hold every intermediate result.
 func hiding(t *testing.T) *mpreg.Server {
 	t.Helper()
-	behind := testkit.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}})
+	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}})
 	testkit.Must(t, behind.Register("open", func() {}, "eu"))
 	testkit.Must(t, behind.Register("payroll", mpreg.Func(func() {}, mpreg.Doc("secret")), "secret-1"))
 	testkit.Must(t, behind.Register("pad", func(s string) []string { return []string{s, strings.Repeat("x", 1<<10)} }))
-	testkit.Run(t, behind)
+	nodetest.Run(t, behind)
 	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, new(testkit.Journal),
 		entry("app", "app", `call = ["open", "pad", "echo"]`),
 		entry("lister", "lister", `call = ["open", "pad", "mpreg.functions"]`),
@@ -48,8 +49,8 @@ func hiding(t *testing.T) *mpreg.Server {
 		entry("eu", "eu", "call = ['*']\nat = ['eu']"),
 		entry("nowhere", "nowhere", "call = ['*']\nat = []"),
 		entry("ops", "ops", `call = ["mpreg.*"]`))
-	testkit.Run(t, s)
-	testkit.Acquainted(t, s, behind)
+	nodetest.Run(t, s)
+	nodetest.Acquainted(t, s, behind)
 	return s
 }
 
@@ -76,7 +77,7 @@ func TestListingsAreFiltered(t *testing.T) {
 	routes := map[string]mpreg.CallOption{"local": mpreg.At(), "pinned": mpreg.OnNode("behind"), "by loc": mpreg.At("us")}
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 		for token, seesAll := range map[string]bool{"app": false, "ops": true} {
-			client := testkit.Connect(t, s.URL(), mpreg.WithToken(token), mpreg.WithCodec(c))
+			client := nodetest.Connect(t, s.URL(), mpreg.WithToken(token), mpreg.WithCodec(c))
 			for way, call := range ways {
 				for route, option := range routes {
 					if seesAll && way == "intermediate" {
@@ -96,7 +97,7 @@ func TestListingsAreFiltered(t *testing.T) {
 
 // A built-in function that an entry grants returns everything.
 func TestGrantedListingsAreComplete(t *testing.T) {
-	monitor := testkit.Connect(t, hiding(t).URL(), mpreg.WithToken("monitor"))
+	monitor := nodetest.Connect(t, hiding(t).URL(), mpreg.WithToken("monitor"))
 	for _, client := range []*mpreg.Client{monitor, monitor.With(mpreg.OnNode("behind"))} {
 		if v, err := client.Call(t.Context(), "mpreg.peers"); !strings.Contains(string(v.Bytes()), "payroll") {
 			t.Errorf("mpreg.peers: %v, %v", v, err)
@@ -153,12 +154,12 @@ func TestDescribeWithHeldArgument(t *testing.T) {
 	testkit.Must(t, err)
 	s := hiding(t)
 	for _, token := range []string{"app", "lister"} {
-		response, err := testkit.Connect(t, s.URL(), mpreg.WithToken(token)).Do(t.Context(), r)
+		response, err := nodetest.Connect(t, s.URL(), mpreg.WithToken(token)).Do(t.Context(), r)
 		if !errors.Is(err, mpreg.PermissionDenied) || !strings.Contains(err.Error(), "large result") {
 			t.Errorf("as %s: got %+v, %v", token, response, err)
 		}
 	}
-	if _, err := testkit.Connect(t, s.URL(), mpreg.WithToken("describer")).Do(t.Context(), r); err != nil {
+	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("describer")).Do(t.Context(), r); err != nil {
 		t.Errorf("with a grant of mpreg.describe: %v", err)
 	}
 }
@@ -167,7 +168,7 @@ func TestDescribeWithHeldArgument(t *testing.T) {
 func TestRoutingCannotBypassLocs(t *testing.T) {
 	s := hiding(t)
 	for _, token := range []string{"eu", "nowhere"} {
-		client := testkit.Connect(t, s.URL(), mpreg.WithToken(token))
+		client := nodetest.Connect(t, s.URL(), mpreg.WithToken(token))
 		for name, option := range map[string]mpreg.CallOption{
 			"no loc": mpreg.At(), "loc": mpreg.At("eu"), "prefer": mpreg.Prefer("eu"), "key": mpreg.Key(1), "node": mpreg.OnNode("behind"),
 		} {

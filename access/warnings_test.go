@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestRejectionsAreLoggedOncePerCause(t *testing.T) {
@@ -15,8 +16,8 @@ func TestRejectionsAreLoggedOncePerCause(t *testing.T) {
 	f, err := Open(withKeyFile(t, fake))
 	testkit.Must(t, err)
 	log := new(testkit.Journal)
-	node := testkit.NewServer(t, mpreg.Config{}, append(f.Options(testkit.Quiet), mpreg.WithLogger(log.Logger()))...)
-	stop := testkit.Run(t, node)
+	node := nodetest.NewServer(t, mpreg.Config{}, append(f.Options(testkit.Quiet), mpreg.WithLogger(log.Logger()))...)
+	stop := nodetest.Run(t, node)
 	for i := range 3 {
 		for _, token := range []string{
 			signJWT(t, "EdDSA", signingKey("a"), "a", fake.issuer, map[string]any{"exp": 1000 * (i + 1)}),

@@ -18,6 +18,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
@@ -33,16 +34,16 @@ func newCluster(t *testing.T, opts ...mpreg.ServerOption) *cluster {
 	cfg := mpreg.Config{TLSCA: testkit.NewCA(t).File} // a certificate to report, without the cost of TLS
 	for i := range c.nodes {
 		cfg.Name = fmt.Sprint("node-", i)
-		s := testkit.NewServer(t, cfg, opts...)
+		s := nodetest.NewServer(t, cfg, opts...)
 		metrics := prometheus.NewRegistry()
 		testkit.Must(t, mpregprom.Register(metrics, s))
 		s.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{DisableCompression: true})) // slow with the race detector
 		c.register(t, i, s)
-		testkit.Run(t, s)
+		nodetest.Run(t, s)
 		c.nodes[i] = s
 		cfg.Peers = append(slices.Clone(cfg.Peers), s.URL())
 	}
-	testkit.Acquainted(t, c.nodes[:]...)
+	nodetest.Acquainted(t, c.nodes[:]...)
 	return c
 }
 
@@ -95,7 +96,7 @@ func (c *cluster) load(t *testing.T) {
 		})
 	}
 	c.nodes[0].Unregister("retired")
-	client := testkit.Connect(t, c.nodes[0].URL())
+	client := nodetest.Connect(t, c.nodes[0].URL())
 	call := func(pause time.Duration, name string, args []any, opts ...mpreg.CallOption) {
 		every(pause, func() { _, _ = client.With(opts...).Call(ctx, name, args...) })
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregotel"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -111,7 +112,7 @@ func TestHTTPParent(t *testing.T) {
 	provider, spans := recorder()
 	serving, _ := provider.Tracer("test").Start(mpreg.ContextWithTrace(t.Context(), other), "main")
 	serving, stop := context.WithCancel(serving)
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithTracer(mpregotel.Sampled(provider, 1)))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithTracer(mpregotel.Sampled(provider, 1)))
 	served := testkit.Later(func() (any, error) { return nil, s.Serve(serving) })
 	defer func() { stop(); <-served }()
 	testkit.Must(t, s.Ready(serving))

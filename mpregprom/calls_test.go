@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregprom"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -62,7 +63,7 @@ func TestRoles(t *testing.T) {
 
 // TestOutcomes checks the function and outcome labels. Misspelled names share one label.
 func TestOutcomes(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	metrics := register(t, s)
 	testkit.Must(t, s.Register("pay", func(code int) error {
 		switch code {
@@ -77,7 +78,7 @@ func TestOutcomes(t *testing.T) {
 	}))
 	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"paint"}`)
 
-	client := testkit.Connect(t, s.URL())
+	client := nodetest.Connect(t, s.URL())
 	for _, code := range []any{0, 0, 1, 2, 2001, "x"} {
 		_, _ = client.Call(t.Context(), "pay", code)
 	}
@@ -105,7 +106,7 @@ func TestOutcomes(t *testing.T) {
 
 // TestNames: functions can have any name, those of mpregprom too.
 func TestNames(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	metrics := register(t, s, mpregprom.MaxFunctions(3))
 	for _, name := range []string{"other", "unknown", `a "b" {c}`, "д", "e", "f"} {
 		testkit.Must(t, s.Register(name, func() {}))
@@ -142,7 +143,7 @@ func TestBuiltins(t *testing.T) {
 
 // TestBounds checks that label cardinality is bounded for functions and error codes.
 func TestBounds(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	metrics := register(t, s, mpregprom.MaxFunctions(2))
 	testkit.Must(t, s.Register("a", func(code int) error { return mpreg.Errorf(mpreg.Code(code), "no") }))
 	for code := range 60 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregprom"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -65,7 +66,7 @@ func TestInfo(t *testing.T) {
 	if got := read(t, register(t, mpreg.Default()), ""); got != nil {
 		t.Errorf("before the default server serves: %q", got)
 	}
-	s := testkit.Serve(t, mpreg.Config{Name: "a", ClusterID: "blue"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "a", ClusterID: "blue"})
 	version := "(devel)"
 	if v := os.Getenv("MPREG_TEST_VERSION"); v != "" { // in test/integrations, mpreg is a dependency
 		version = v

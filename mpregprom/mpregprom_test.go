@@ -12,12 +12,13 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
 // TestSeveralNodes checks that a registerer accepts several nodes only if each has a label.
 func TestSeveralNodes(t *testing.T) {
-	a, b := testkit.Serve(t, mpreg.Config{Name: "a"}), testkit.Serve(t, mpreg.Config{Name: "b"})
+	a, b := nodetest.Serve(t, mpreg.Config{Name: "a"}), nodetest.Serve(t, mpreg.Config{Name: "b"})
 	r := register(t, a)
 	if err := mpregprom.Register(r, b); err == nil || !strings.Contains(err.Error(), "WrapRegistererWith") {
 		t.Errorf("a second node: %v", err)
@@ -54,7 +55,7 @@ func TestDocumented(t *testing.T) {
 		docs.Write(text)
 	}
 	var metrics asked
-	testkit.Must(t, mpregprom.Register(&metrics, testkit.NewServer(t, mpreg.Config{})))
+	testkit.Must(t, mpregprom.Register(&metrics, nodetest.NewServer(t, mpreg.Config{})))
 	descs := make(chan *prometheus.Desc, 100)
 	metrics.collector.Describe(descs)
 	close(descs)

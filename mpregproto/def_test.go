@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 )
 
@@ -34,7 +35,7 @@ func defined[M proto.Message](t *testing.T, s *mpreg.Server, name string, m M) {
 }
 
 func TestDefinitions(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	defined(t, s, "order", new(shoppb.Order))
 	defined(t, s, "pay", new(shoppb.Payment))
 	defined(t, s, "empty", new(emptypb.Empty))
@@ -50,7 +51,7 @@ func TestDefinitions(t *testing.T) {
 }
 
 func TestCheckDistinguishesScalarTypes(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("duration", func(*durationpb.Duration) {})
 	s.MustRegister("mask", func(*fieldmaskpb.FieldMask) {})
 	s.MustRegister("float", func(*wrapperspb.FloatValue) {})

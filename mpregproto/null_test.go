@@ -10,14 +10,14 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 )
 
 func isNil[M any](m *M) bool { return m == nil }
 
 func TestNullRequest(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for name, row := range map[string]struct {
 		fn      any
 		args    []any
@@ -40,7 +40,7 @@ func TestNullRequest(t *testing.T) {
 		}
 	}
 	s.MustRegister("required", isNil[descriptorpb.UninterpretedOption_NamePart])
-	if _, err := s.Client().Call(t.Context(), "required", nil); testkit.AsError(t, err).Code != mpreg.InvalidArgument {
+	if _, err := s.Client().Call(t.Context(), "required", nil); nodetest.AsError(t, err).Code != mpreg.InvalidArgument {
 		t.Errorf("a message with required fields: %v", err)
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 )
 
 func TestMisspelledParameterIsNotAnUnknownField(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	place := func(user string, item *shoppb.Item) string { return user + item.GetSku() }
 	s.MustRegister("place", mpreg.Func(place, mpreg.Params("user", "item")))
 	got, err := mpreg.Call[string](t.Context(), s.Client(), "place", mpreg.Kwargs{"user": "u", "sku": "s", "user_id": 1})

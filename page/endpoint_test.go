@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 	"github.com/mpreg/mpreg/page"
 )
@@ -44,9 +45,9 @@ func postSample(t *testing.T, s *mpreg.Server, token string, body io.Reader) *ht
 }
 
 func TestProblemsEndpoint(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
 	page.Add(s)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	many := func(n int, element string) string { return "[" + strings.Repeat(element+",", n) + element + "]" }
 	for name, test := range map[string]struct {
 		token, sample string
@@ -89,9 +90,9 @@ func TestProblemsEndpointAddsNoFacts(t *testing.T) {
 }
 
 func TestProblemsEndpointLimitsViewers(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	page.Add(s)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	var viewers sync.WaitGroup
 	var uploads []*io.PipeWriter
 	for range 4 {
@@ -120,9 +121,9 @@ func FuzzProblemsEndpoint(f *testing.F) {
 	f.Add(`{"nodes":[{"member":{"name":"a","state":"alive","recent_crashes":3,"certificates":{"ca":"2020-01-01T00:00:00Z"},
 		"functions":[{"name":"f","signature":"()"},{"name":"f","signature":"(int)"}]},"status":{"cpus":1,"workers":[{"recent_crashes":4}]},
 		"seconds":2,"activity":` + activity + `,"increase":` + activity + `,"errors":[{"code":1006,"error":{"function":"f","node":"a"}},{}]}]}`)
-	s := testkit.NewServer(f, mpreg.Config{})
+	s := nodetest.NewServer(f, mpreg.Config{})
 	page.Add(s)
-	testkit.Run(f, s)
+	nodetest.Run(f, s)
 	f.Fuzz(func(t *testing.T, sample string) {
 		got := postSample(t, s, "", zipped(t, sample))
 		if got.Code == http.StatusOK {
@@ -139,11 +140,11 @@ func TestProblemsOfMountedNode(t *testing.T) {
 	mux := http.NewServeMux()
 	web := httptest.NewServer(mux)
 	t.Cleanup(web.Close)
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws"+strings.TrimPrefix(web.URL, "http")+"/node/"))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws"+strings.TrimPrefix(web.URL, "http")+"/node/"))
 	page.Add(s)
 	mux.Handle("/node/", http.StripPrefix("/node", s.HTTP()))
-	testkit.Run(t, s)
-	if _, err := testkit.Connect(t, s.URL()).Call(t.Context(), "missing"); err == nil {
+	nodetest.Run(t, s)
+	if _, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "missing"); err == nil {
 		t.Fatal("an unknown function was called")
 	}
 	b.open(web.URL + "/node/")

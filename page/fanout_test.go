@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -12,7 +13,7 @@ import (
 // commands around it.
 func TestWideFanOut(t *testing.T) {
 	b := openBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	shop(t, s, "shard=0")
 	testkit.Must(t, s.Register("orders", func() []int {
 		pieces := make([]int, 2000)
@@ -22,7 +23,7 @@ func TestWideFanOut(t *testing.T) {
 		return pieces
 	}))
 	page.Add(s)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	b.size(1280, 860, "light")
 	b.open(home(s) + "#run")
 	b.sees("#console", "Run a request")

@@ -8,14 +8,14 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
 // serveWithClient serves the UI with a file from testdata in place of the JavaScript client, and returns its URL.
 func serveWithClient(t *testing.T, client string) string {
 	t.Helper()
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	page.Add(s)
 	pages := http.NewServeMux()
 	pages.Handle("/", s.HTTP())

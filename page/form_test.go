@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -22,9 +23,9 @@ const rankOffer = `{"fun": "rank", "locs": [], "schema": {
 // and keeps large integers exact in both directions.
 func TestWorkerForm(t *testing.T) {
 	b := openBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{PingInterval: -1}) // the worker does not read while the page loads
+	s := nodetest.NewServer(t, mpreg.Config{PingInterval: -1}) // the worker does not read while the page loads
 	page.Add(s)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	worker := testkit.RegisterWorker(t, s.URL(), rankOffer)
 	b.size(1280, 800, "light")
 	b.open(home(s) + "#function/rank")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const traceID = "4bf92f3577b34da6a3ce929d0e0e4736"
@@ -18,7 +19,7 @@ const traceID = "4bf92f3577b34da6a3ce929d0e0e4736"
 // startIncidents kills node-d and calls the cluster's functions until the test ends.
 func startIncidents(t *testing.T, c *securedCluster) {
 	t.Helper()
-	client := testkit.Connect(t, c.url, mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")), mpreg.WithoutDiscovery())
+	client := nodetest.Connect(t, c.url, mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")), mpreg.WithoutDiscovery())
 	ctx := mpreg.ContextWithTrace(t.Context(), "00-"+traceID+"-00f067aa0ba902b7-01")
 	var callers sync.WaitGroup
 	t.Cleanup(callers.Wait)

@@ -20,6 +20,7 @@ import (
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -75,9 +76,9 @@ func (c *onCall) node(name string, setup func(*mpreg.Server)) *mpreg.Server {
 	}
 	file, err := access.Open(c.access)
 	testkit.Must(c.t, err)
-	s := testkit.NewServer(c.t, config, append(file.Options(testkit.Quiet), mpreg.WithToken(token("nodes")))...)
+	s := nodetest.NewServer(c.t, config, append(file.Options(testkit.Quiet), mpreg.WithToken(token("nodes")))...)
 	setup(s)
-	testkit.Run(c.t, s)
+	nodetest.Run(c.t, s)
 	if c.gateway != nil {
 		c.await(name, mpreg.MemberAlive, 1)
 	}
@@ -143,7 +144,7 @@ func (c *onCall) mixVersions() {
 	c.t.Helper()
 	c.node("search-1", func(s *mpreg.Server) { s.MustRegister("search", func(string, int) int { return 1 }, "shard=1") })
 	c.node("search-2", func(s *mpreg.Server) { s.MustRegister("search", func(string) int { return 1 }, "shard=2") })
-	client := testkit.Connect(c.t, c.gateway.URL(), mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")), mpreg.WithoutDiscovery())
+	client := nodetest.Connect(c.t, c.gateway.URL(), mpreg.WithTLS(c.ca.Trusted()), mpreg.WithToken(token("storefront")), mpreg.WithoutDiscovery())
 	var caller sync.WaitGroup
 	c.t.Cleanup(caller.Wait)
 	caller.Go(func() {

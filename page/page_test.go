@@ -18,6 +18,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 	"github.com/mpreg/mpreg/page"
 )
@@ -70,7 +71,7 @@ func shoot(b *browser, name string) {
 
 // TestFiles: the files are public, and browsers keep to the policy that comes with each.
 func TestFiles(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
 	page.Add(s)
 	for path, want := range map[string]string{
 		"/": "text/html; charset=utf-8", "/page/main.mjs": "text/javascript; charset=utf-8",
@@ -101,15 +102,15 @@ func threeNodes(t *testing.T) (nodes []*mpreg.Server, stop func() error) {
 		if i > 0 {
 			cfg.Peers = []string{nodes[0].URL()}
 		}
-		s := testkit.NewServer(t, cfg)
+		s := nodetest.NewServer(t, cfg)
 		shop(t, s, fmt.Sprintf("shard=%d", i))
 		if i == 0 {
 			page.Add(s)
 		}
-		stop = testkit.Run(t, s)
+		stop = nodetest.Run(t, s)
 		nodes = append(nodes, s)
 	}
-	testkit.Acquainted(t, nodes...)
+	nodetest.Acquainted(t, nodes...)
 	return nodes, stop
 }
 
@@ -168,10 +169,10 @@ func TestKilled(t *testing.T) {
 // the right one.
 func TestToken(t *testing.T) {
 	b := openBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
 	shop(t, s, "shard=0")
 	page.Add(s)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	b.size(1280, 800, "light")
 	b.open(home(s))
 	b.sees("#login", "requires a token")
@@ -199,13 +200,13 @@ const failing = `{"cmds": [
 func TestRejected(t *testing.T) {
 	b := openBrowser(t)
 	b.size(1280, 800, "light")
-	open := testkit.NewServer(t, mpreg.Config{})
+	open := nodetest.NewServer(t, mpreg.Config{})
 	page.Add(open)
-	testkit.Run(t, open)
+	nodetest.Run(t, open)
 	b.open(strings.Replace(home(open), "127.0.0.1", "node.test", 1))
 	b.sees("#notice", "MPREG_ALLOWED_ORIGINS")
 
-	guarded := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+	guarded := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
 		if call.Function == "mpreg.peers" {
 			return mpreg.Errorf(mpreg.PermissionDenied, "not for you")
 		}
@@ -213,19 +214,19 @@ func TestRejected(t *testing.T) {
 	}))
 	shop(t, guarded, "shard=0")
 	page.Add(guarded)
-	testkit.Run(t, guarded)
+	nodetest.Run(t, guarded)
 	b.open(home(guarded))
 	b.sees("#notice", "you are not allowed to list nodes: not for you")
 	b.sees("#functions", "prices.quote")
 
-	private := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+	private := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
 		if call.Function == "mpreg.requests" {
 			return mpreg.Errorf(mpreg.PermissionDenied, "others' requests are not for you")
 		}
 		return nil
 	}))
 	page.Add(private)
-	testkit.Run(t, private)
+	nodetest.Run(t, private)
 	b.open(home(private) + "#requests")
 	b.sees("#console .failure", "others' requests are not for you")
 }
@@ -284,7 +285,7 @@ func TestLastRequests(t *testing.T) {
 	b.size(1280, 800, "light")
 	b.open(home(nodes[0]) + "#requests")
 	b.sees("#console", "on 3 nodes")
-	client := testkit.Connect(t, nodes[1].URL())
+	client := nodetest.Connect(t, nodes[1].URL())
 	_, err := client.Call(t.Context(), "prices.quote", "pen", 0)
 	if err == nil {
 		t.Fatal("no pieces have a price")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -85,11 +86,11 @@ func TestProblems(t *testing.T) {
 // TestRejectedCallsHaveNoLatency checks that rejections make a function look neither fast nor broken on its node.
 func TestRejectedCallsHaveNoLatency(t *testing.T) {
 	b := openFastBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{Name: "solo"})
+	s := nodetest.NewServer(t, mpreg.Config{Name: "solo"})
 	testkit.Must(t, s.Register("pay", mpreg.Func(func(string) error { return nil })))
 	page.Add(s)
-	testkit.Run(t, s)
-	client := testkit.Connect(t, s.URL())
+	nodetest.Run(t, s)
+	client := nodetest.Connect(t, s.URL())
 	b.open(home(s))
 	median := ""
 	testkit.Eventually(t, "the rejections are shown", func() bool {
@@ -105,21 +106,21 @@ func TestRejectedCallsHaveNoLatency(t *testing.T) {
 // TestSignaturesThatReadTheSame has two versions of a parameter's type, which only mpreg.describe tells apart.
 func TestSignaturesThatReadTheSame(t *testing.T) {
 	b := openFastBrowser(t)
-	current := testkit.NewServer(t, mpreg.Config{Name: "new"})
+	current := nodetest.NewServer(t, mpreg.Config{Name: "new"})
 	{
 		type order struct{ Cents int }
 		current.MustRegister("pay", func(order) {}, "shard=1")
 	}
 	page.Add(current)
-	testkit.Run(t, current)
-	old := testkit.NewServer(t, mpreg.Config{Name: "old", Peers: []string{current.URL()}})
+	nodetest.Run(t, current)
+	old := nodetest.NewServer(t, mpreg.Config{Name: "old", Peers: []string{current.URL()}})
 	{
 		type order struct{ Cents string }
 		old.MustRegister("pay", func(order) {}, "shard=2")
 	}
-	testkit.Run(t, old)
-	testkit.Acquainted(t, current, old)
-	client := testkit.Connect(t, current.URL())
+	nodetest.Run(t, old)
+	nodetest.Acquainted(t, current, old)
+	client := nodetest.Connect(t, current.URL())
 	b.open(home(current))
 	testkit.Eventually(t, "the signature is named", func() bool {
 		_, _ = client.With(mpreg.At("shard=2")).Call(t.Context(), "pay", map[string]int{"Cents": 5})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -130,11 +131,11 @@ func TestReading(t *testing.T) {
 func TestMarkup(t *testing.T) {
 	const markup = `<img src=x onerror=alert(1)><b id="injected">`
 	b := openFastBrowser(t)
-	s := testkit.NewServer(t, mpreg.Config{Name: "node" + markup})
+	s := nodetest.NewServer(t, mpreg.Config{Name: "node" + markup})
 	testkit.Must(t, s.Register("f"+markup, mpreg.Func(func() error { return errors.New("message" + markup) }, mpreg.Doc("doc"+markup)), "loc"+markup))
 	page.Add(s)
-	testkit.Run(t, s)
-	client := testkit.Connect(t, s.URL())
+	nodetest.Run(t, s)
+	client := nodetest.Connect(t, s.URL())
 	const injected = `document.querySelectorAll("img, #injected").length`
 	var caller sync.WaitGroup
 	t.Cleanup(caller.Wait)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/page"
 )
 
@@ -47,7 +48,7 @@ func TestDenials(t *testing.T) {
 func TestWatchingIsQuiet(t *testing.T) {
 	b := openFastBrowser(t)
 	var denials atomic.Int32
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
 		if call.Function != "mpreg.requests" {
 			return nil
 		}
@@ -56,8 +57,8 @@ func TestWatchingIsQuiet(t *testing.T) {
 	}))
 	testkit.Must(t, s.Register("f", func() {}))
 	page.Add(s)
-	testkit.Run(t, s)
-	client := testkit.Connect(t, s.URL())
+	nodetest.Run(t, s)
+	client := nodetest.Connect(t, s.URL())
 	b.open(home(s))
 	b.sees("#errors", "Your token may not read error messages")
 	testkit.Eventually(t, "the calls of f are shown", func() bool {

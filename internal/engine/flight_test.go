@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestRelayedResultSurvivesHandoff stops a call while its result is in the read buffer of a link, and has other
@@ -54,13 +55,13 @@ func TestRelayedResultSurvivesHandoff(t *testing.T) {
 func relay(t *testing.T, c codec.Codec, observer mpreg.Observer) *mpreg.Client {
 	network := testkit.NewNetwork("front", "back")
 	dialer := mpreg.WithDialer(network.Dial)
-	back := testkit.NewServer(t, mpreg.Config{}, mpreg.WithListener(network["back"]), dialer)
+	back := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithListener(network["back"]), dialer)
 	for _, name := range []string{"held", "other"} {
 		testkit.Must(t, back.Register(name, func(s string) string { return s }))
 	}
-	testkit.Run(t, back)
-	front := testkit.Serve(t, mpreg.Config{Peers: []string{back.URL()}},
+	nodetest.Run(t, back)
+	front := nodetest.Serve(t, mpreg.Config{Peers: []string{back.URL()}},
 		mpreg.WithListener(network["front"]), dialer, mpreg.WithObserver(observer))
-	testkit.Acquainted(t, front, back)
-	return testkit.Connect(t, front.URL(), dialer, mpreg.WithCodec(c))
+	nodetest.Acquainted(t, front, back)
+	return nodetest.Connect(t, front.URL(), dialer, mpreg.WithCodec(c))
 }

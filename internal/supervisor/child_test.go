@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // fixture is a node that supervises a shell script. The script reports its credentials, and the test
@@ -36,7 +37,7 @@ func newFixture(t *testing.T, cfg mpreg.Config, script string) *fixture {
 		t.Skip("only Linux measures the CPU time of a process group")
 	}
 	f := &fixture{t: t, log: &testkit.Journal{All: true}}
-	f.server = testkit.Serve(t, cfg, mpreg.WithLogger(f.log.Logger()))
+	f.server = nodetest.Serve(t, cfg, mpreg.WithLogger(f.log.Logger()))
 	f.supervise(script)
 	return f
 }
@@ -96,7 +97,7 @@ func (f *fixture) answerCall(worker testkit.Worker, message io.Reader, result <-
 // expectLost checks that a call fails with an unknown outcome, and that a new process serves the next.
 func (f *fixture) expectLost(result <-chan testkit.Outcome[string], cause string) {
 	f.t.Helper()
-	e := testkit.AsError(f.t, testkit.Within(f.t, "the failure", result).Err)
+	e := nodetest.AsError(f.t, testkit.Within(f.t, "the failure", result).Err)
 	if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || !strings.Contains(e.Message, cause) {
 		f.t.Errorf("got %v, want %q", e, cause)
 	}

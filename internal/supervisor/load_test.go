@@ -22,6 +22,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // workerDir is the environment variable that turns the test binary into a worker.
@@ -79,13 +80,13 @@ func TestReplaceUnderLoad(t *testing.T) {
 	dir := t.TempDir()
 	deploy := func(code string) { testkit.Must(t, os.WriteFile(filepath.Join(dir, "code"), []byte(code), 0o600)) }
 	deploy("v1")
-	node := testkit.Serve(t, mpreg.Config{})
+	node := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, node.Supervise(2, func() *exec.Cmd {
 		cmd := exec.CommandContext(context.Background(), os.Args[0])
 		cmd.Env = append(os.Environ(), workerDir+"="+dir, "GORACE=atexit_sleep_ms=0")
 		return cmd
 	}))
-	other := testkit.Serve(t, mpreg.Config{Peers: []string{node.URL()}})
+	other := nodetest.Serve(t, mpreg.Config{Peers: []string{node.URL()}})
 
 	var calls atomic.Int64
 	call := func(from *mpreg.Server, function string) string {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // puppets is a node whose processes do nothing but exit on request. The test connects in their place.
@@ -41,8 +42,8 @@ func newPuppets(t *testing.T, cfg mpreg.Config) *puppets {
 		t.Skip("the processes are shell scripts")
 	}
 	p := &puppets{t: t, log: &testkit.Journal{All: true}, started: make(chan string, 100)}
-	p.server = testkit.NewServer(t, cfg, mpreg.WithLogger(p.log.Logger()))
-	p.stop = testkit.Run(t, p.server)
+	p.server = nodetest.NewServer(t, cfg, mpreg.WithLogger(p.log.Logger()))
+	p.stop = nodetest.Run(t, p.server)
 	return p
 }
 

@@ -2,6 +2,7 @@ package testkit
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"slices"
 	"strings"
@@ -9,6 +10,10 @@ import (
 	"sync/atomic"
 	"testing"
 )
+
+// Quiet is a logger that drops everything, for tests that provoke what nodes
+// complain about.
+var Quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
 // Journal is a logger's handler that keeps the lines that a person should see:
 // warnings and errors. The zero Journal is ready to use, by any number of

@@ -2,11 +2,8 @@ package testkit
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
-
-	"github.com/mpreg/mpreg"
 )
 
 // Patience bounds each wait for other goroutines, so that a test ends if
@@ -71,14 +68,4 @@ func Must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// AsError returns err as an *mpreg.Error, which all errors of calls are.
-func AsError(t testing.TB, err error) *mpreg.Error {
-	t.Helper()
-	e, ok := errors.AsType[*mpreg.Error](err)
-	if !ok {
-		t.Fatalf("want an *mpreg.Error, got %v", err)
-	}
-	return e
 }

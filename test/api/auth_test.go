@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 var errWrongToken = errors.New("the token is not of the list at /etc/tokens")
@@ -33,10 +34,10 @@ func identity(ctx context.Context) mpreg.Identity { return mpreg.InfoFromContext
 // TestTokenInHeader checks that a function is told the identity that belongs to the
 // caller's token.
 func TestTokenInHeader(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
 	testkit.Must(t, s.Register("who", identity))
 	for _, name := range []string{"ann", "bob"} {
-		c := testkit.Connect(t, s.URL(), mpreg.WithToken(name))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithToken(name))
 		got, err := mpreg.Call[mpreg.Identity](t.Context(), c, "who")
 		testkit.Must(t, err)
 		want := mpreg.Identity{Name: name, Claims: map[string]string{"from": "test"}}
@@ -52,13 +53,13 @@ func TestTokenInHeader(t *testing.T) {
 // TestWrongToken checks that a wrong token is refused in the handshake, and that only the
 // log says why.
 func TestWrongToken(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
 	_, response, err := websocket.DefaultDialer.DialContext(t.Context(), s.URL(), http.Header{"Authorization": {"Bearer eve"}})
 	if err == nil || response == nil || response.StatusCode != http.StatusUnauthorized {
 		t.Fatalf("handshake: %v, %v", response, err)
 	}
 	_ = response.Body.Close()
-	_, err = testkit.Connect(t, s.URL(), mpreg.WithToken("eve")).Call(t.Context(), "echo", 1)
+	_, err = nodetest.Connect(t, s.URL(), mpreg.WithToken("eve")).Call(t.Context(), "echo", 1)
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, "401") {
 		t.Errorf("got %v", err)
@@ -71,7 +72,7 @@ func TestWrongToken(t *testing.T) {
 // TestAuthMessage checks that a link without a token can do nothing until an auth message
 // was accepted, and that it stays open after messages that were refused.
 func TestAuthMessage(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
 	ran := atomic.Int64{}
 	testkit.Must(t, s.Register("who", func(ctx context.Context) string { ran.Add(1); return identity(ctx).Name }))
 	const who = `{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"who"}]}`
@@ -120,7 +121,7 @@ func TestAuthMessage(t *testing.T) {
 // TestTokenInSubprotocol checks that a browser can log in as it connects, and that the node does not
 // repeat the token.
 func TestTokenInSubprotocol(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Token != "a/b=" {
 			return mpreg.Identity{}, errors.New("not the token")
 		}
@@ -158,8 +159,8 @@ func TestTokenInSubprotocol(t *testing.T) {
 // TestMissingToken checks that a Go client without a token is connected, but that its
 // calls fail with Unauthenticated, as not executed.
 func TestMissingToken(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Code != mpreg.Unauthenticated || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("got %v", err)
@@ -169,8 +170,8 @@ func TestMissingToken(t *testing.T) {
 // TestAuthWithoutAuthenticator checks that a token does no harm at a node without an
 // authenticator.
 func TestAuthWithoutAuthenticator(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	if got, err := mpreg.Call[int](t.Context(), testkit.Connect(t, s.URL(), mpreg.WithToken("x")), "echo", 1); err != nil || got != 1 {
+	s := nodetest.Serve(t, mpreg.Config{})
+	if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, s.URL(), mpreg.WithToken("x")), "echo", 1); err != nil || got != 1 {
 		t.Errorf("got %v, %v", got, err)
 	}
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
@@ -185,7 +186,7 @@ func TestAuthWithoutAuthenticator(t *testing.T) {
 // are decoded.
 func TestAuthorizer(t *testing.T) {
 	var ran atomic.Int64
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens), mpreg.WithAuthorizer(
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens), mpreg.WithAuthorizer(
 		func(ctx context.Context, inv *mpreg.Invocation) error {
 			info := mpreg.InfoFromContext(ctx)
 			if inv.Function != info.Function || inv.Command != info.Command {
@@ -204,7 +205,7 @@ func TestAuthorizer(t *testing.T) {
 	testkit.Must(t, s.Register("indirect", func(ctx context.Context, n int) (int, error) {
 		return mpreg.Call[int](ctx, mpreg.FromContext(ctx), "admin", n)
 	}))
-	ann, bob := testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), testkit.Connect(t, s.URL(), mpreg.WithToken("bob"))
+	ann, bob := nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")), nodetest.Connect(t, s.URL(), mpreg.WithToken("bob"))
 	for _, fn := range []string{"admin", "indirect"} {
 		if got, err := mpreg.Call[int](t.Context(), ann, fn, 7); err != nil || got != 7 {
 			t.Errorf("ann, %s: %v, %v", fn, got, err)
@@ -238,7 +239,7 @@ func TestAuthorizer(t *testing.T) {
 // TestAuthenticatorPanics checks that a panic of the authenticator does not end the
 // process: every program that can reach the port can send tokens.
 func TestAuthenticatorPanics(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 		panic("at /etc/secret.go:1")
 	}))
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
@@ -246,7 +247,7 @@ func TestAuthenticatorPanics(t *testing.T) {
 	if a := ws.Receive(); a.Error == nil || a.Error.Code != int(mpreg.Internal) || strings.Contains(a.Text, "secret") {
 		t.Errorf("in a message: %s", a.Text)
 	}
-	if _, err := testkit.Connect(t, s.URL(), mpreg.WithToken("x")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) ||
+	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("x")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) ||
 		!strings.Contains(err.Error(), "500") {
 		t.Errorf("in the handshake: %v", err)
 	}
@@ -255,7 +256,7 @@ func TestAuthenticatorPanics(t *testing.T) {
 // TestAuthMayReuseRequestID checks that an auth message may have the same u as a
 // running request.
 func TestAuthMayReuseRequestID(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	started, ended := make(chan struct{}), make(chan error, 1)
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) { close(started); <-ctx.Done(); ended <- ctx.Err() }))
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
@@ -276,9 +277,9 @@ func TestAuthMayReuseRequestID(t *testing.T) {
 func TestAuthTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{HandshakeTimeout: time.Minute}, mpreg.WithListener(network["node"]),
+		s := nodetest.Serve(t, mpreg.Config{HandshakeTimeout: time.Minute}, mpreg.WithListener(network["node"]),
 			mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) { return mpreg.Identity{}, nil }))
-		known := testkit.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), mpreg.WithToken("x"))
+		known := nodetest.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), mpreg.WithToken("x"))
 		testkit.Must(t, known.Ready(t.Context()))
 		ws, response, err := (&websocket.Dialer{NetDialContext: network.Dial}).DialContext(t.Context(), "ws://node", nil)
 		testkit.Must(t, err)

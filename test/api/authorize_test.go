@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // asked notes what an authorizer is asked, and refuses all that is at the loc "payroll".
@@ -42,9 +43,9 @@ func (a *asked) take() []string {
 // loc, and a function has one name.
 func TestAuthorizerSeesRegistration(t *testing.T) {
 	var a asked
-	s := testkit.Serve(t, mpreg.Config{Resources: []string{"eu"}}, mpreg.WithAuthorizer(a.authorize))
+	s := nodetest.Serve(t, mpreg.Config{Resources: []string{"eu"}}, mpreg.WithAuthorizer(a.authorize))
 	testkit.Must(t, errors.Join(s.Register("rows", func() string { return "salaries" }, "payroll"), s.Register("f", func() {}, "gpu")))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for _, locs := range [][]string{nil, {"payroll"}, {"eu"}} {
 		if _, err := c.With(mpreg.At(locs...)).Call(t.Context(), "rows"); !errors.Is(err, mpreg.PermissionDenied) {
 			t.Errorf("rows at %q: %v", locs, err)
@@ -65,23 +66,23 @@ func TestAuthorizerSeesRegistration(t *testing.T) {
 // offer that was allowed, though the other node has another one that fits as well.
 func TestEntryAuthorizer(t *testing.T) {
 	var a asked
-	gateway := testkit.Serve(t, mpreg.Config{Name: "gateway"}, mpreg.WithEntryAuthorizer(a.authorize))
+	gateway := nodetest.Serve(t, mpreg.Config{Name: "gateway"}, mpreg.WithEntryAuthorizer(a.authorize))
 	testkit.Must(t, gateway.Register("report", func(ctx context.Context) (string, error) {
 		return mpreg.Call[string](ctx, mpreg.FromContext(ctx).With(mpreg.At("payroll")), "rows")
 	}))
-	inner := testkit.NewServer(t, mpreg.Config{Name: "inner", Peers: []string{gateway.URL()}, Resources: []string{"eu"}})
+	inner := nodetest.NewServer(t, mpreg.Config{Name: "inner", Peers: []string{gateway.URL()}, Resources: []string{"eu"}})
 	for _, loc := range []string{"payroll", "public"} {
 		testkit.Must(t, inner.Register("rows", func() string { return loc }, loc))
 	}
 	testkit.Must(t, inner.Register("secret", func() {}))
-	testkit.Run(t, inner)
-	testkit.Acquainted(t, gateway, inner)
-	c := testkit.Connect(t, gateway.URL())
+	nodetest.Run(t, inner)
+	nodetest.Acquainted(t, gateway, inner)
+	c := nodetest.Connect(t, gateway.URL())
 
 	denied := func(what string, c *mpreg.Client, function string) {
 		t.Helper()
 		_, err := c.Call(t.Context(), function)
-		if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo || e.Node != "gateway" {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo || e.Node != "gateway" {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -100,7 +101,7 @@ func TestEntryAuthorizer(t *testing.T) {
 
 	a.take()
 	inner.Unregister("secret")
-	testkit.Acquainted(t, gateway, inner)
+	nodetest.Acquainted(t, gateway, inner)
 	denied("a call that would wait", c.With(mpreg.WaitForRoute()), "secret")
 	if got, want := a.take(), []string{"secret[]"}; !slices.Equal(got, want) {
 		t.Errorf("asked about %q, want %q", got, want)
@@ -108,7 +109,7 @@ func TestEntryAuthorizer(t *testing.T) {
 	if got, err := mpreg.Call[string](t.Context(), c, "report"); err != nil || got != "payroll" {
 		t.Errorf("a function of the gateway calls for its caller: %q, %v", got, err)
 	}
-	if got, err := mpreg.Call[string](t.Context(), testkit.Connect(t, inner.URL()).With(mpreg.At("payroll")), "rows"); err != nil || got != "payroll" {
+	if got, err := mpreg.Call[string](t.Context(), nodetest.Connect(t, inner.URL()).With(mpreg.At("payroll")), "rows"); err != nil || got != "payroll" {
 		t.Errorf("a client of the other node: %q, %v", got, err)
 	}
 }
@@ -117,7 +118,7 @@ func TestEntryAuthorizer(t *testing.T) {
 // other call, though a client sends the same headers with each.
 func TestAuthorizerAddsHeaders(t *testing.T) {
 	var calls atomic.Int32
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
 		if len(call.Headers) != 1 {
 			return fmt.Errorf("the call has the headers %v", call.Headers)
 		}
@@ -125,7 +126,7 @@ func TestAuthorizerAddsHeaders(t *testing.T) {
 		return nil
 	}))
 	testkit.Must(t, s.Register("headers", func(ctx context.Context) map[string]string { return mpreg.InfoFromContext(ctx).Headers }))
-	for _, c := range []*mpreg.Client{testkit.Connect(t, s.URL()), s.Client()} {
+	for _, c := range []*mpreg.Client{nodetest.Connect(t, s.URL()), s.Client()} {
 		c = c.With(mpreg.Header("tenant", "a"))
 		for range 3 {
 			got, err := mpreg.Call[map[string]string](t.Context(), c, "headers")

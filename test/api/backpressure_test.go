@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestUnreadResults checks that a client that asks for many large results and does not read them can't
@@ -19,8 +20,8 @@ func TestUnreadResults(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, calls = 256 << 10, 60
 		network := testkit.NewNetwork("node")
-		s := testkit.NewServer(t, mpreg.Config{MaxInFlightBytes: 8 * 8 * size, MaxQueueBytes: 2 * size}, mpreg.WithListener(network["node"]))
-		testkit.Run(t, s)
+		s := nodetest.NewServer(t, mpreg.Config{MaxInFlightBytes: 8 * 8 * size, MaxQueueBytes: 2 * size}, mpreg.WithListener(network["node"]))
+		nodetest.Run(t, s)
 		var ran atomic.Int64
 		blob := func(n int) []byte { ran.Add(1); return make([]byte, n) }
 		testkit.Must(t, s.Register("blob", mpreg.Func(blob, mpreg.MaxConcurrent(2), mpreg.MaxQueued(calls))))
@@ -32,7 +33,7 @@ func TestUnreadResults(t *testing.T) {
 		if n := ran.Load(); n < 3 || n > 12 {
 			t.Errorf("the function ran %d times for a client that reads nothing", n)
 		}
-		other := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+		other := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		if v, err := mpreg.Call[[]byte](t.Context(), other, "blob", size); err != nil || len(v) != size {
 			t.Errorf("another client gets %d bytes, %v", len(v), err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // payload is the message that all benchmarks of the project use.
@@ -26,9 +27,9 @@ var codecs = map[string]codec.Codec{"json": codec.JSON{}, "cbor": codec.CBOR{}}
 // connection, and with 64.
 func BenchmarkEcho(b *testing.B) {
 	for name, c := range codecs {
-		s := testkit.Serve(b, mpreg.Config{})
+		s := nodetest.Serve(b, mpreg.Config{})
 		testkit.Must(b, s.Register("typed", func(p payload) payload { return p }))
-		client := testkit.Connect(b, s.URL(), mpreg.WithCodec(c))
+		client := nodetest.Connect(b, s.URL(), mpreg.WithCodec(c))
 		testkit.Must(b, client.Ready(b.Context()))
 		b.Run(name+"/callers=1", func(b *testing.B) { echoFrom(b, client, 1) })
 		b.Run(name+"/callers=64", func(b *testing.B) { echoFrom(b, client, 64) })
@@ -62,9 +63,9 @@ func BenchmarkCalls(b *testing.B) {
 		},
 	} {
 		b.Run(kind.name, func(b *testing.B) {
-			s := testkit.Serve(b, mpreg.Config{}, kind.node...)
+			s := nodetest.Serve(b, mpreg.Config{}, kind.node...)
 			testkit.Must(b, s.Register("typed", kind.fn, kind.locs...))
-			client := testkit.Connect(b, s.URL(), mpreg.WithCodec(codec.CBOR{}))
+			client := nodetest.Connect(b, s.URL(), mpreg.WithCodec(codec.CBOR{}))
 			testkit.Must(b, client.Ready(b.Context()))
 			ctx := b.Context()
 			if kind.timeout > 0 {
@@ -80,11 +81,11 @@ func BenchmarkCalls(b *testing.B) {
 // BenchmarkRelay is BenchmarkEcho through a node that does not offer the function.
 func BenchmarkRelay(b *testing.B) {
 	for name, c := range codecs {
-		far := testkit.Serve(b, mpreg.Config{})
+		far := nodetest.Serve(b, mpreg.Config{})
 		testkit.Must(b, far.Register("typed", func(p payload) payload { return p }))
-		near := testkit.Serve(b, mpreg.Config{Peers: []string{far.URL()}})
-		testkit.Acquainted(b, near, far)
-		client := testkit.Connect(b, near.URL(), mpreg.WithCodec(c))
+		near := nodetest.Serve(b, mpreg.Config{Peers: []string{far.URL()}})
+		nodetest.Acquainted(b, near, far)
+		client := nodetest.Connect(b, near.URL(), mpreg.WithCodec(c))
 		testkit.Must(b, client.Ready(b.Context()))
 		b.Run(name+"/callers=1", func(b *testing.B) { echoFrom(b, client, 1) })
 		b.Run(name+"/callers=64", func(b *testing.B) { echoFrom(b, client, 64) })
@@ -95,7 +96,7 @@ func BenchmarkRelay(b *testing.B) {
 func BenchmarkNodeClient(b *testing.B) {
 	for name, c := range codecs {
 		b.Run(name, func(b *testing.B) {
-			s := testkit.Serve(b, mpreg.Config{}, mpreg.WithCodec(c))
+			s := nodetest.Serve(b, mpreg.Config{}, mpreg.WithCodec(c))
 			testkit.Must(b, s.Register("typed", func(p payload) payload { return p }))
 			echoFrom(b, s.Client(), 1)
 		})
@@ -130,12 +131,12 @@ func echo(ctx context.Context, b *testing.B, c *mpreg.Client, callers int) {
 
 // BenchmarkGraph sends a chain of three commands, over loopback and within the node.
 func BenchmarkGraph(b *testing.B) {
-	s := testkit.Serve(b, mpreg.Config{})
+	s := nodetest.Serve(b, mpreg.Config{})
 	testkit.Must(b, s.Register("add1", func(n int) int { return n + 1 }))
 	for _, row := range []struct {
 		name   string
 		client *mpreg.Client
-	}{{"socket", testkit.Connect(b, s.URL())}, {"node", s.Client()}} {
+	}{{"socket", nodetest.Connect(b, s.URL())}, {"node", s.Client()}} {
 		b.Run(row.name, func(b *testing.B) {
 			testkit.Must(b, row.client.Ready(b.Context()))
 			r := mpreg.NewRequest()

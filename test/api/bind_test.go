@@ -8,16 +8,17 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestBind checks that bound functions of all shapes can be called like local ones.
 func TestBind(t *testing.T) {
 	type point struct{ X, Y int }
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{})
+	nodetest.RegisterFunctions(t, &s.Registry)
 	testkit.Must(t, s.Register("sum", func(start int, more ...int) int { return reduce(start, more) }))
 	testkit.Must(t, s.Register("swap", func(p *point) *point { return &point{p.Y, p.X} }))
-	c, ctx := testkit.Connect(t, s.URL()), t.Context()
+	c, ctx := nodetest.Connect(t, s.URL()), t.Context()
 
 	var add func(context.Context, int, int) (int, error)
 	testkit.Must(t, mpreg.Bind(c, "add", &add))
@@ -57,8 +58,8 @@ func TestBind(t *testing.T) {
 
 // TestBindErrors checks the errors of bound functions, and the result beside each error.
 func TestBindErrors(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{})
+	nodetest.RegisterFunctions(t, &s.Registry)
 	c := s.Client()
 	var wrong func(context.Context, string) (int, error)
 	testkit.Must(t, mpreg.Bind(c, "echo", &wrong))

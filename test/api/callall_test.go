@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -48,7 +49,7 @@ func TestCallAll(t *testing.T) {
 						t.Errorf("%s: the id of %q is %q", name, r.Node, r.NodeID)
 					}
 					if err != nil {
-						e := testkit.AsError(t, err)
+						e := nodetest.AsError(t, err)
 						r.Value += fmt.Sprintf("%v at %q", e.Code, e.Node)
 					}
 					got = append(got, r.Node+": "+r.Value)
@@ -122,9 +123,9 @@ func TestCallAllIsConcurrent(t *testing.T) {
 // TestCallAllFails checks that there is one pair if no call can be made, and that the
 // error of a single node has this node in its Reply.
 func TestCallAllFails(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n"})
 	testkit.Must(t, s.Register("word", func() string { return "seven" }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, row := range []struct {
@@ -138,7 +139,7 @@ func TestCallAllFails(t *testing.T) {
 	}{
 		{"an unknown function", t.Context(), c, "nope", "", mpreg.NotFound, "no node provides"},
 		{"a context that has ended", ctx, c, "word", "", mpreg.Canceled, ""},
-		{"no node", t.Context(), testkit.Connect(t, testkit.Nowhere), "word", "", mpreg.Unavailable, "cannot connect to"},
+		{"no node", t.Context(), nodetest.Connect(t, testkit.Nowhere), "word", "", mpreg.Unavailable, "cannot connect to"},
 		{"a value that does not fit", t.Context(), c, "word", "n", mpreg.InvalidArgument, "cannot decode result into int"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCallEnds calls a function that ends in every possible way, after it was brief for so long that
@@ -61,7 +62,7 @@ func testCallEnd(t *testing.T, row callEnd, relayed bool, network testkit.Networ
 		nearOpts = append(nearOpts, dial, mpreg.WithListener(network["near"]))
 		clientOpts = append(clientOpts, dial)
 	}
-	far := testkit.NewServer(t, mpreg.Config{Name: "far"}, farOpts...)
+	far := nodetest.NewServer(t, mpreg.Config{Name: "far"}, farOpts...)
 	var client *mpreg.Client // the one that calls
 	started, over, release := make(chan struct{}, 1), make(chan error, 1), make(chan struct{})
 	testkit.Must(t, far.Register("act", func(ctx context.Context, how string) (string, error) {
@@ -85,14 +86,14 @@ func testCallEnd(t *testing.T, row callEnd, relayed bool, network testkit.Networ
 		}
 		return how, nil
 	}))
-	testkit.Run(t, far)
+	nodetest.Run(t, far)
 	defer close(release) // before the node drains
 	entry := far
 	if relayed {
-		entry = testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, nearOpts...)
-		testkit.Acquainted(t, entry, far)
+		entry = nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, nearOpts...)
+		nodetest.Acquainted(t, entry, far)
 	}
-	client = testkit.Connect(t, entry.URL(), clientOpts...)
+	client = nodetest.Connect(t, entry.URL(), clientOpts...)
 	briefCalls(t, client)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -146,7 +147,7 @@ func TestValuesAreKept(t *testing.T) {
 		Note mpreg.Value
 		Any  any
 	}
-	far := testkit.NewServer(t, mpreg.Config{Name: "far"}, mpreg.WithCodec(codec.CBOR{}))
+	far := nodetest.NewServer(t, mpreg.Config{Name: "far"}, mpreg.WithCodec(codec.CBOR{}))
 	var mu sync.Mutex
 	kept := map[string][]parcel{}
 	encoded := map[string][]mpreg.Value{}
@@ -163,9 +164,9 @@ func TestValuesAreKept(t *testing.T) {
 		keep("by the function with a Value", parcel{}, v)
 		return v
 	}))
-	testkit.Run(t, far)
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
-	testkit.Acquainted(t, near, far)
+	nodetest.Run(t, far)
+	near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
+	nodetest.Acquainted(t, near, far)
 	parcelOf := func(n int) parcel {
 		name := fmt.Sprintf("parcel %04d", n)
 		note, err := codec.Encode(codec.CBOR{}, name)
@@ -175,7 +176,7 @@ func TestValuesAreKept(t *testing.T) {
 	const callers, calls = 8, 50
 	var running sync.WaitGroup
 	for way, url := range map[string]string{"directly": far.URL(), "through another node": near.URL()} {
-		c := testkit.Connect(t, url, mpreg.WithCodec(codec.CBOR{}))
+		c := nodetest.Connect(t, url, mpreg.WithCodec(codec.CBOR{}))
 		for caller := range callers {
 			running.Go(func() {
 				for i := range calls {
@@ -226,10 +227,10 @@ func TestValuesAreKept(t *testing.T) {
 // TestLargeResultsAreStable: a client may share the memory of a large result with the answer that brought it, but
 // with nothing else.
 func TestLargeResultsAreStable(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("fill", func(c byte, n int) []byte { return bytes.Repeat([]byte{c}, n) }))
 	for name, c := range map[string]*mpreg.Client{
-		"CBOR": testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{})), "JSON": testkit.Connect(t, s.URL()), "in process": s.Client(),
+		"CBOR": nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{})), "JSON": nodetest.Connect(t, s.URL()), "in process": s.Client(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			var kept [][]byte

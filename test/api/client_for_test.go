@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const senderAddr = "192.0.2.7:4711"
@@ -39,7 +40,7 @@ func clientFor(t *testing.T, s *mpreg.Server, r *http.Request) *mpreg.Client {
 
 func wantOutcome(t *testing.T, err error, code mpreg.Code, executed mpreg.Executed) {
 	t.Helper()
-	if e := testkit.AsError(t, err); e.Code != code || e.Executed != executed {
+	if e := nodetest.AsError(t, err); e.Code != code || e.Executed != executed {
 		t.Errorf("got %v, want %v with executed %v", err, code, executed)
 	}
 }
@@ -53,7 +54,7 @@ func namedByToken(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error
 // its context and blocks, and "caller" returns the name of its caller.
 func serveMounted(t *testing.T, cfg mpreg.Config, opts ...mpreg.ServerOption) (_ *mpreg.Server, waiting <-chan context.Context) {
 	t.Helper()
-	s := testkit.Serve(t, cfg, append(opts, mpreg.WithMount("ws://localhost/rpc"))...)
+	s := nodetest.Serve(t, cfg, append(opts, mpreg.WithMount("ws://localhost/rpc"))...)
 	contexts := make(chan context.Context, 1)
 	s.MustRegister("wait", func(ctx context.Context) error {
 		contexts <- ctx
@@ -111,7 +112,7 @@ func TestClientForCertificate(t *testing.T) {
 		"verified by the application": {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, cfg, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+			s := nodetest.Serve(t, cfg, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 				if c.Token != "" {
 					return mpreg.Identity{Name: c.Token}, nil
 				}
@@ -137,8 +138,8 @@ func TestClientForCertificate(t *testing.T) {
 func TestClientForInfo(t *testing.T) {
 	const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	opts := []mpreg.ServerOption{mpreg.WithAuthenticator(namedByToken), mpreg.WithToken("node")}
-	entry := testkit.Serve(t, mpreg.Config{Name: "entry"}, opts...)
-	other := testkit.Serve(t, mpreg.Config{Name: "other", Peers: []string{entry.URL()}}, opts...)
+	entry := nodetest.Serve(t, mpreg.Config{Name: "entry"}, opts...)
+	other := nodetest.Serve(t, mpreg.Config{Name: "other", Peers: []string{entry.URL()}}, opts...)
 	for _, s := range []*mpreg.Server{entry, other} {
 		s.MustRegister("info", func(ctx context.Context) []any {
 			info := mpreg.InfoFromContext(ctx)
@@ -146,7 +147,7 @@ func TestClientForInfo(t *testing.T) {
 			return []any{info.Identity.Name, info.Identity.Claims["team"], parent, state, info.Headers["tenant"], info.Peer == senderAddr}
 		}, s.Name())
 	}
-	testkit.Acquainted(t, entry, other)
+	nodetest.Acquainted(t, entry, other)
 	r := sentBy(t.Context(), "ann")
 	r.Header.Set("Traceparent", traceparent)
 	r.Header.Set("Tracestate", "a=1")
@@ -291,12 +292,12 @@ func TestClientForHoldsNothing(t *testing.T) {
 }
 
 func TestClientForBeforeServe(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://localhost/rpc"))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://localhost/rpc"))
 	client := clientFor(t, s, sentBy(t.Context(), ""))
 	_, err := client.Call(t.Context(), "echo", 1)
 	wantOutcome(t, err, mpreg.Unavailable, mpreg.ExecutedNo)
 
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	testkit.Must(t, client.Ready(t.Context()))
 	testkit.Must(t, client.Close()) // has no effect
 	_, err = client.Call(t.Context(), "echo", 1)
@@ -308,7 +309,7 @@ func TestClientForBeforeServe(t *testing.T) {
 }
 
 func BenchmarkClientFor(b *testing.B) {
-	s := testkit.Serve(b, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Recheck: time.Minute}, "token")))
+	s := nodetest.Serve(b, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Recheck: time.Minute}, "token")))
 	r := sentBy(b.Context(), "token")
 	b.ReportAllocs()
 	for b.Loop() {

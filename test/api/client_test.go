@@ -10,14 +10,15 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCloseWhileCalling checks that Close ends a running call with ErrClosed.
 func TestCloseWhileCalling(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	started := make(chan bool, 1)
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) { started <- true; <-ctx.Done() }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	call := testkit.Later(func() (mpreg.Value, error) { return c.Call(context.Background(), "wait") })
 	testkit.Within(t, "the function runs", started)
 	testkit.Must(t, c.With(mpreg.At()).Close())
@@ -37,7 +38,7 @@ func TestURLsOfClients(t *testing.T) {
 		"http://x", "ws://", "ws:127.0.0.1", "ws://[::1", "ws://a b", "", " , ",
 	} {
 		log := testkit.Journal{All: true}
-		c := testkit.Connect(t, url, mpreg.WithLogger(log.Logger()))
+		c := nodetest.Connect(t, url, mpreg.WithLogger(log.Logger()))
 		_, err := c.Call(t.Context(), "echo", 1)
 		e, ok := errors.AsType[*mpreg.Error](err)
 		if logged := log.Take(); !ok || e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || len(logged) > 0 {
@@ -51,8 +52,8 @@ func TestURLsOfClients(t *testing.T) {
 
 // TestClusterOfCalls checks that a call for another cluster is refused before the function runs.
 func TestClusterOfCalls(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{ClusterID: "blue"})
-	for _, c := range []*mpreg.Client{testkit.Connect(t, s.URL()), s.Client()} {
+	s := nodetest.Serve(t, mpreg.Config{ClusterID: "blue"})
+	for _, c := range []*mpreg.Client{nodetest.Connect(t, s.URL()), s.Client()} {
 		if _, err := c.With(mpreg.WithClusterID("blue")).Call(t.Context(), "echo", 1); err != nil {
 			t.Errorf("its own cluster: %v", err)
 		}
@@ -67,7 +68,7 @@ func TestClusterOfCalls(t *testing.T) {
 // empty T, wherever the object stands in the result.
 func TestResultOfOtherFields(t *testing.T) {
 	type total struct{ Total int }
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	for way, c := range bothWays(t, s) {
 		for _, row := range []struct {
 			as     func(*testing.T, *mpreg.Client, any) string
@@ -106,8 +107,8 @@ func resultAs[T any](t *testing.T, c *mpreg.Client, result any) string {
 
 // TestClientTakesURLsOfPeers: what stands in Config.Peers is a URL for clients too.
 func TestClientTakesURLsOfPeers(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	if got, err := mpreg.Call[int](t.Context(), testkit.Connect(t, "dns+"+s.URL()), "echo", 1); got != 1 || err != nil {
+	s := nodetest.Serve(t, mpreg.Config{})
+	if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, "dns+"+s.URL()), "echo", 1); got != 1 || err != nil {
 		t.Errorf("got %d, %v", got, err)
 	}
 }

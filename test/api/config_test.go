@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // environment sets the variables that ConfigFromEnv sees in a test, and no others. It
@@ -238,9 +239,9 @@ func TestConfigHugeLimits(t *testing.T) {
 			v.SetInt(math.MaxInt64)
 		}
 	}
-	s := testkit.Serve(t, cfg)
+	s := nodetest.Serve(t, cfg)
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
-		client := testkit.Connect(t, s.URL(), mpreg.WithCodec(c), mpreg.WithMaxMessageBytes(math.MaxInt64))
+		client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c), mpreg.WithMaxMessageBytes(math.MaxInt64))
 		text := strings.Repeat("x", 1<<20)
 		got, err := mpreg.Call[string](t.Context(), client, "echo", text)
 		if err != nil || got != text {
@@ -253,11 +254,11 @@ func TestConfigHugeLimits(t *testing.T) {
 // TestConfigWithoutLimits: a negative limit or time means no limit. A node without any limits
 // works and drains.
 func TestConfigWithoutLimits(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{
+	s := nodetest.Serve(t, mpreg.Config{
 		MaxMessageBytes: -1, MaxQueueBytes: -1, MaxLinks: -1, MaxInFlight: -1, MaxInFlightPerLink: -1, MaxParallel: -1,
 		HandshakeTimeout: -1, WriteTimeout: -1, PingInterval: -1, PingTimeout: -1, DrainTimeout: -1,
 	})
-	c := testkit.Connect(t, s.URL(), mpreg.WithMaxMessageBytes(-1))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithMaxMessageBytes(-1))
 	text := strings.Repeat("x", 1<<20)
 	got, err := mpreg.Call[string](t.Context(), c, "echo", text)
 	if err != nil || got != text {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -103,7 +103,7 @@ func TestClientOfNodeThatWakesUp(t *testing.T) {
 			t.Errorf("the call that waited for the node: %v", err)
 		}
 		synctest.Wait()
-		if s := testkit.Status(t, c.Node(0).Server()); s.LinkKinds.Clients != 0 {
+		if s := nodetest.Status(t, c.Node(0).Server()); s.LinkKinds.Clients != 0 {
 			t.Errorf("%d clients still have a link to the node", s.LinkKinds.Clients)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // withFiles returns the option of TLS files.
@@ -36,8 +37,8 @@ func withTokens(t *testing.T, lines string) (string, mpreg.Option) {
 func TestCertificateIsReplaced(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
-	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key})
-	before := testkit.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File}))
+	s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key})
+	before := nodetest.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File}))
 	if _, err := before.Call(t.Context(), "echo", 1); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +46,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 	other := testkit.NewCA(t)
 	newCert, newKey := other.Issue("node")
 	testkit.Must(t, os.Rename(newCert, cert)) // a moment without the key that belongs to it
-	if _, err := testkit.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File})).Call(t.Context(), "echo", 1); err != nil {
+	if _, err := nodetest.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File})).Call(t.Context(), "echo", 1); err != nil {
 		t.Errorf("while only one of two files is replaced: %v", err)
 	}
 	testkit.Must(t, os.Rename(newKey, key))
@@ -55,7 +56,7 @@ func TestCertificateIsReplaced(t *testing.T) {
 		_, err := c.Call(t.Context(), "echo", 1)
 		return err == nil
 	})
-	if _, err := testkit.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File})).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) {
+	if _, err := nodetest.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File})).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a client that trusts the earlier certificate: %v", err)
 	}
 	if _, err := before.Call(t.Context(), "echo", 1); err != nil {
@@ -69,9 +70,9 @@ func TestClientCA(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cfg := mpreg.Config{TLSCA: ca.File, TLSClientCA: ca.File}
 	cfg.TLSCert, cfg.TLSKey = ca.Issue("node")
-	s := testkit.Serve(t, cfg)
+	s := nodetest.Serve(t, cfg)
 	cfg.Peers = []string{s.URL()}
-	testkit.Acquainted(t, s, testkit.Serve(t, cfg))
+	nodetest.Acquainted(t, s, nodetest.Serve(t, cfg))
 
 	cert, key := ca.Issue("caller")
 	foreign, foreignKey := testkit.NewCA(t).Issue("stranger")
@@ -83,7 +84,7 @@ func TestClientCA(t *testing.T) {
 		"without one":           {mpreg.TLSFiles{CA: ca.File}, "client certificate signed by a trusted CA is required"},
 		"with one of elsewhere": {mpreg.TLSFiles{CA: ca.File, Cert: foreign, Key: foreignKey}, "certificate"},
 	} {
-		_, err := testkit.Connect(t, s.URL(), withFiles(t, row.files)).Call(t.Context(), "echo", 1)
+		_, err := nodetest.Connect(t, s.URL(), withFiles(t, row.files)).Call(t.Context(), "echo", 1)
 		if row.says == "" && err != nil || row.says != "" && (err == nil || !strings.Contains(err.Error(), row.says)) {
 			t.Errorf("%s: want %q, got %v", name, row.says, err)
 		}
@@ -105,8 +106,8 @@ func TestClientCA(t *testing.T) {
 // replaced without a moment in which no token works.
 func TestTokenFile(t *testing.T) {
 	name, shown := withTokens(t, "\ufeff# of the cluster\r\n\r\n old \r\n")
-	s := testkit.Serve(t, mpreg.Config{TokenFile: name})
-	testkit.Acquainted(t, s, testkit.Serve(t, mpreg.Config{TokenFile: name, Peers: []string{s.URL()}}))
+	s := nodetest.Serve(t, mpreg.Config{TokenFile: name})
+	nodetest.Acquainted(t, s, nodetest.Serve(t, mpreg.Config{TokenFile: name, Peers: []string{s.URL()}}))
 	call := func(option mpreg.ClientOption) error {
 		c := mpreg.NewClient(s.URL(), option)
 		defer c.Close()
@@ -187,8 +188,8 @@ func TestOpenNode(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		testkit.Must(t, err)
 		log := new(testkit.Journal)
-		s := testkit.NewServer(t, row.cfg, mpreg.WithListener(everywhere{l}), mpreg.WithLogger(log.Logger()))
-		testkit.Must(t, testkit.Run(t, s)())
+		s := nodetest.NewServer(t, row.cfg, mpreg.WithListener(everywhere{l}), mpreg.WithLogger(log.Logger()))
+		testkit.Must(t, nodetest.Run(t, s)())
 		text := strings.Join(log.Final(t), "\n")
 		for _, setting := range []string{"MPREG_TLS_CERT", "MPREG_TOKEN_FILE"} {
 			if strings.Contains(text, setting) != slices.Contains(row.settings, setting) {

@@ -18,6 +18,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -28,8 +29,8 @@ func TestDefForms(t *testing.T) {
 		fail  mpreg.Def[func(context.Context) error]                      = "fail"
 		echo  mpreg.Def[func(context.Context, string) (string, error)]    = "echo"
 	)
-	s := testkit.Serve(t, mpreg.Config{})
-	c, ctx := testkit.Connect(t, s.URL()), t.Context()
+	s := nodetest.Serve(t, mpreg.Config{})
+	c, ctx := nodetest.Connect(t, s.URL()), t.Context()
 	testkit.Must(t, errors.Join(
 		sum.Register(s, func(_ context.Context, n int, more ...int) (int, error) { return reduce(n, more), nil }, []string{"a"}, mpreg.Doc("Adds.")),
 		count.Register(&s.Registry, func(_ context.Context, n int) iter.Seq2[int, error] {
@@ -63,7 +64,7 @@ func TestDefForms(t *testing.T) {
 func TestDefInvalid(t *testing.T) {
 	const noContext mpreg.Def[func(int) int] = "f"
 	const channel mpreg.Def[func(context.Context, chan int) error] = "f"
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	var panicked error
 	func() {
 		defer func() { panicked, _ = recover().(error) }()
@@ -137,10 +138,10 @@ func (*defMessage) ProtoMessage() {}
 
 func TestDefCodec(t *testing.T) {
 	spy := new(codecSpy)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(spy.intercept))
-	inJSON := testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.JSON{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(spy.intercept))
+	inJSON := nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.JSON{}))
 	plain := func(next mpreg.Invoker) mpreg.Invoker { return next }
-	for _, c := range []*mpreg.Client{testkit.Connect(t, s.URL()), testkit.Connect(t, s.URL(), mpreg.WithInterceptors(plain)), s.Client()} {
+	for _, c := range []*mpreg.Client{nodetest.Connect(t, s.URL()), nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(plain)), s.Client()} {
 		for _, test := range []func(*testing.T, *mpreg.Server, *codecSpy, *mpreg.Client, *mpreg.Client){
 			sameValue("cbor", []int64{math.MinInt64, math.MaxInt64}),
 			sameValue("cbor", uint64(math.MaxUint64)),
@@ -214,7 +215,7 @@ func checkProblems(t *testing.T, err error) string {
 	}
 	var found []string
 	for _, err := range list {
-		e := testkit.AsError(t, err)
+		e := nodetest.AsError(t, err)
 		what, ok := e.Details["field"].(string)
 		if !ok {
 			what = e.Code.String()
@@ -285,7 +286,7 @@ func TestDefCheckCluster(t *testing.T) {
 func TestCheckReportsReplicasOnce(t *testing.T) {
 	c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("f", func(string) {}) }))
 	err := mpreg.Def[func(context.Context, int) error]("f").Check(t.Context(), c.Client())
-	e := testkit.AsError(t, err)
+	e := nodetest.AsError(t, err)
 	if nodes, _ := e.Details["nodes"].([]string); len(nodes) != 3 || e.Node != nodes[0] || err.Error() != e.Error() {
 		t.Errorf("got %v with the details %v", err, e.Details)
 	}

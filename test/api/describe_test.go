@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // described is a result of mpreg.describe as a caller in any language reads it.
@@ -42,7 +43,7 @@ func TestDescribe(t *testing.T) {
 		Tags  map[string]string `json:"tags,omitempty"`
 		Skip  string            `json:"-"`
 	}
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	train := mpreg.Func(func(data string, o settings) (bool, error) { return true, nil }, mpreg.Doc("Trains."), mpreg.Idempotent())
 	testkit.Must(t, s.Register("train", train, "gpu", "big"))
 	testkit.Must(t, s.Register("train", func(mpreg.Value) {}))
@@ -57,7 +58,7 @@ func TestDescribe(t *testing.T) {
 	}))
 	testkit.Must(t, s.Register("time", func(time.Time) *string { return nil }))
 	describe := func(name string) []described {
-		got, err := mpreg.Call[[]described](t.Context(), testkit.Connect(t, s.URL()), "mpreg.describe", name)
+		got, err := mpreg.Call[[]described](t.Context(), nodetest.Connect(t, s.URL()), "mpreg.describe", name)
 		testkit.Must(t, err)
 		return got
 	}
@@ -107,7 +108,7 @@ func TestDescribe(t *testing.T) {
 	if d := describe("echos")[0]; !d.Variadic || !d.Idempotent || d.Doc == "" || jsonText(t, d.Params) != `[true]` {
 		t.Errorf("a function of the node's own: %+v", d)
 	}
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "mpreg.describe", "nope")
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "mpreg.describe", "nope")
 	if e := new(mpreg.Error); !errors.As(err, &e) || e.Code != mpreg.NotFound {
 		t.Errorf("an unknown function: %v", err)
 	}
@@ -115,9 +116,9 @@ func TestDescribe(t *testing.T) {
 
 // TestFunctionsOverTheWire: a node lists the functions that can be called there.
 func TestFunctionsOverTheWire(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n1", ClusterID: "c1", Resources: []string{"gpu"}})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1", ClusterID: "c1", Resources: []string{"gpu"}})
 	testkit.Must(t, s.Register("f", func(int) {}, "b", "a"))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	list, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), c, "mpreg.functions")
 	testkit.Must(t, err)
 	functions := []mpreg.FunctionInfo{{Name: "f", Locs: []string{"a", "b"}, Signature: "(int)"}}

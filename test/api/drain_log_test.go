@@ -8,13 +8,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestRequestedDrainLogsNoWarning(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	allow := func(context.Context, *mpreg.Invocation) error { return nil }
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()), mpreg.WithDrainAuthorizer(allow))
-	_, err := mpreg.Call[any](t.Context(), testkit.Connect(t, s.URL()), "mpreg.drain", s.ID())
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()), mpreg.WithDrainAuthorizer(allow))
+	_, err := mpreg.Call[any](t.Context(), nodetest.Connect(t, s.URL()), "mpreg.drain", s.ID())
 	testkit.Must(t, err)
 	lines := log.Final(t)
 	has := func(prefix string) bool {

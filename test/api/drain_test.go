@@ -16,20 +16,21 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestDrain checks that a node that is told to stop answers the calls that it has
 // accepted, refuses others as not executed, and ends without an error.
 func TestDrain(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{})
+	stop := nodetest.Run(t, s)
 	started, release := make(chan struct{}), make(chan struct{})
 	testkit.Must(t, s.Register("nested", func(ctx context.Context) (string, error) {
 		close(started)
 		<-release
 		return mpreg.Call[string](ctx, mpreg.FromContext(ctx), "echo", "also while draining")
 	}))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	got := make(chan string, 1)
 	go func() {
 		text, err := mpreg.Call[string](context.Background(), c, "nested")
@@ -67,14 +68,14 @@ func TestDrain(t *testing.T) {
 // TestDrainUnderLoad checks that each call either succeeds or did not run, at whatever
 // moment the node drains.
 func TestDrainUnderLoad(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{})
+	stop := nodetest.Run(t, s)
 	var ran, succeeded atomic.Int64
 	testkit.Must(t, s.Register("count", func() { ran.Add(1) }))
 	var callers sync.WaitGroup
 	warm := make(chan struct{}, 16)
 	for range 16 {
-		c := testkit.Connect(t, s.URL())
+		c := nodetest.Connect(t, s.URL())
 		callers.Go(func() {
 			for i := 0; ; i++ {
 				_, err := c.Call(context.Background(), "count")
@@ -137,13 +138,13 @@ func TestDrainIsBounded(t *testing.T) {
 		network := testkit.NewNetwork("node")
 		asked, release := make(chan struct{}), make(chan struct{})
 		defer close(release)
-		s := testkit.NewServer(t, mpreg.Config{DrainTimeout: time.Minute}, mpreg.WithListener(network["node"]),
+		s := nodetest.NewServer(t, mpreg.Config{DrainTimeout: time.Minute}, mpreg.WithListener(network["node"]),
 			mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 				close(asked)
 				<-release
 				return mpreg.Identity{}, nil
 			}))
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		ws := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		ws.Send(`{"role":"auth","u":"0","token":"x"}`)
 		<-asked
@@ -170,9 +171,9 @@ func (p fullPipe) Write(b []byte) (int, error) {
 // TestDrainWithoutALog: a node whose log can't be written serves, and stops.
 func TestDrainWithoutALog(t *testing.T) {
 	log := slog.New(slog.NewTextHandler(fullPipe{t.Context().Done()}, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log))
-	stop := testkit.Run(t, s)
-	if _, err := testkit.Connect(t, s.URL(), mpreg.WithLogger(log)).Call(t.Context(), "echo", 1); err != nil {
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log))
+	stop := nodetest.Run(t, s)
+	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithLogger(log)).Call(t.Context(), "echo", 1); err != nil {
 		t.Error(err)
 	}
 	testkit.Must(t, stop())
@@ -182,17 +183,17 @@ func TestDrainWithoutALog(t *testing.T) {
 // answers what it runs.
 func TestDrainByCaller(t *testing.T) {
 	all := func(context.Context, *mpreg.Invocation) error { return nil }
-	entry := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthorizer(all), mpreg.WithEntryAuthorizer(all))
-	s := testkit.NewServer(t, mpreg.Config{Peers: []string{entry.URL()}}, mpreg.WithDrainAuthorizer(all))
+	entry := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthorizer(all), mpreg.WithEntryAuthorizer(all))
+	s := nodetest.NewServer(t, mpreg.Config{Peers: []string{entry.URL()}}, mpreg.WithDrainAuthorizer(all))
 	started, release := make(chan struct{}), make(chan struct{})
 	testkit.Must(t, s.Register("hold", func() { started <- struct{}{}; <-release }))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(t.Context()) }()
 	testkit.Must(t, s.Ready(t.Context()))
-	testkit.Acquainted(t, entry, s)
-	client := testkit.Connect(t, entry.URL())
+	nodetest.Acquainted(t, entry, s)
+	client := nodetest.Connect(t, entry.URL())
 	_, err := client.Call(t.Context(), "mpreg.drain", entry.ID())
-	if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("without the option: %v", err)
 	}
 	client = client.With(mpreg.OnNode(s.ID()))

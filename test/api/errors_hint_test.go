@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -24,34 +25,34 @@ func wantErrorText(t *testing.T, err error, text string) {
 
 func TestConnectErrorText(t *testing.T) {
 	if runtime.GOOS != "windows" { // which words the error differently
-		_, err := testkit.Connect(t, testkit.Nowhere).Call(t.Context(), "echo", 1)
-		if got, want := testkit.AsError(t, err).Message, "cannot connect to "+testkit.Nowhere+": connection refused"; got != want {
+		_, err := nodetest.Connect(t, testkit.Nowhere).Call(t.Context(), "echo", 1)
+		if got, want := nodetest.AsError(t, err).Message, "cannot connect to "+testkit.Nowhere+": connection refused"; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
-	_, err := testkit.Connect(t, s.URL(), mpreg.WithToken("wrong")).Call(t.Context(), "echo", 1)
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
+	_, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("wrong")).Call(t.Context(), "echo", 1)
 	wantErrorText(t, err, "unauthenticated: cannot connect to "+s.URL()+": authentication failed: HTTP 401")
-	_, err = testkit.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
+	_, err = nodetest.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
 	wantErrorText(t, err, "no token was presented; in Go, pass one with mpreg.WithToken")
 }
 
 func TestPeerLogHasTLSHint(t *testing.T) {
 	cert, key := testkit.NewCA(t).Issue("node")
-	secure := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key})
+	secure := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key})
 	for url, hint := range map[string]string{
 		secure.URL(): "set MPREG_TLS_CA", strings.Replace(secure.URL(), "wss", "ws", 1): "; use wss://",
 	} {
 		log := new(testkit.Journal)
-		testkit.Serve(t, mpreg.Config{Peers: []string{url}}, mpreg.WithLogger(log.Logger()))
+		nodetest.Serve(t, mpreg.Config{Peers: []string{url}}, mpreg.WithLogger(log.Logger()))
 		log.Await(t, hint)
 	}
 }
 
 func TestJoinErrorNamesSetting(t *testing.T) {
-	seed := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
+	seed := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
 	log := new(testkit.Journal)
-	testkit.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithToken("secret"), mpreg.WithLogger(log.Logger()))
+	nodetest.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithToken("secret"), mpreg.WithLogger(log.Logger()))
 	log.Await(t, "may not join as a node; set node = true in the access file, or Identity.Node in the authenticator")
 }
 
@@ -62,7 +63,7 @@ func TestPortInUseText(t *testing.T) {
 	taken, _ := testkit.Listen(t)
 	defer taken.Close()
 	addr, _ := taken.Addr().(*net.TCPAddr)
-	err := testkit.NewServer(t, mpreg.Config{Port: addr.Port}).Serve(t.Context())
+	err := nodetest.NewServer(t, mpreg.Config{Port: addr.Port}).Serve(t.Context())
 	wantErrorText(t, err, "cannot listen on "+addr.String()+": address already in use; stop the process")
 	if _, ok := errors.AsType[*net.OpError](err); !ok {
 		t.Errorf("%v does not wrap a *net.OpError", err)
@@ -70,9 +71,9 @@ func TestPortInUseText(t *testing.T) {
 }
 
 func TestNotFoundOnNamedNodeText(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		if i == 2 {
-			testkit.Whereabouts(t, s, "where")
+			nodetest.Whereabouts(t, s, "where")
 		}
 	})
 	for _, via := range nodes {
@@ -82,7 +83,7 @@ func TestNotFoundOnNamedNodeText(t *testing.T) {
 			"nope":  `node "node-0" does not provide function "nope"`,
 		} {
 			_, err := client.Call(t.Context(), function)
-			if e := testkit.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
 				t.Errorf("through %s: got %v, want %q", via.Name(), err, want)
 			}
 		}
@@ -96,7 +97,7 @@ func TestDepartedNodeText(t *testing.T) {
 		c.Node(1).Kill()
 		testkit.Must(t, c.Node(2).Stop())
 		testkit.Eventually(t, "both nodes are gone", func() bool {
-			return testkit.StateAt(first, killed.ID()) == mpreg.MemberDead && testkit.StateAt(first, stopped.ID()) == mpreg.MemberLeft
+			return nodetest.StateAt(first, killed.ID()) == mpreg.MemberDead && nodetest.StateAt(first, stopped.ID()) == mpreg.MemberLeft
 		})
 		for name, reason := range map[string]string{killed.Name(): "it is dead", stopped.Name(): "it has left the cluster"} {
 			_, err := first.Client().With(mpreg.OnNode(name)).Call(t.Context(), "echo", 1)
@@ -107,7 +108,7 @@ func TestDepartedNodeText(t *testing.T) {
 
 func TestCallOptionAsArgument(t *testing.T) {
 	const want = "cannot encode args[1]: it is a call option, not an argument; pass it to Client.With"
-	client := testkit.Serve(t, mpreg.Config{}).Client()
+	client := nodetest.Serve(t, mpreg.Config{}).Client()
 	_, err := client.Call(t.Context(), "echos", 1, mpreg.At("gpu"))
 	wantErrorText(t, err, want)
 	r := mpreg.NewRequest()
@@ -117,9 +118,9 @@ func TestCallOptionAsArgument(t *testing.T) {
 }
 
 func TestTimeoutTextHasValue(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("block", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
-	for _, client := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, client := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		_, err := client.With(mpreg.Timeout(5)).Call(t.Context(), "block")
 		wantErrorText(t, err, "call timed out after 5ns")
 
@@ -133,24 +134,24 @@ func TestTimeoutTextHasValue(t *testing.T) {
 }
 
 func TestErrorTextNamesNestedCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n"})
 	s.MustRegister("div", func() error { return errors.New("division by zero") })
 	for outer, inner := range map[string]string{"outer": "middle", "middle": "div"} {
 		s.MustRegister(outer, func(ctx context.Context) (mpreg.Value, error) { return mpreg.FromContext(ctx).Call(ctx, inner) })
 	}
-	for _, client := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, client := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		_, err := client.Call(t.Context(), "outer")
 		wantErrorText(t, err, `failed: division by zero (function "outer", node "n", from nested call "div", executed)`)
 	}
 }
 
 func TestMisplacedContextText(t *testing.T) {
-	err := testkit.NewServer(t, mpreg.Config{}).Register("f", func(int, context.Context) {})
+	err := nodetest.NewServer(t, mpreg.Config{}).Register("f", func(int, context.Context) {})
 	wantErrorText(t, err, "context.Context must be the first parameter")
 }
 
 func TestRequiredText(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("f", func(struct {
 		Rate  float64 `json:"rate" validate:"required"`
 		Years *int    `json:"years" validate:"required"`
@@ -178,7 +179,7 @@ func TestConfigWarningHints(t *testing.T) {
 	_, err := mpreg.ConfigFromEnv()
 	testkit.Must(t, err)
 	log := new(testkit.Journal)
-	stop := testkit.Run(t, testkit.NewServer(t, mpreg.Config{PingTimeout: 30}, mpreg.WithLogger(log.Logger())))
+	stop := nodetest.Run(t, nodetest.NewServer(t, mpreg.Config{PingTimeout: 30}, mpreg.WithLogger(log.Logger())))
 	testkit.Must(t, stop())
 	got := strings.Join(log.Final(t), "\n")
 	for _, want := range []string{
@@ -194,14 +195,14 @@ func TestConfigWarningHints(t *testing.T) {
 
 // An entry authorizer makes the coordinator look for the registration itself.
 func TestNotFoundOnNamedNodeWithEntryAuthorizer(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		if i == 2 {
-			testkit.Whereabouts(t, s, "where", "shard=1")
+			nodetest.Whereabouts(t, s, "where", "shard=1")
 		}
 	}, mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil }))
-	_, err := testkit.Connect(t, nodes[0].URL()).With(mpreg.OnNode("node-1"), mpreg.At("shard=1")).Call(t.Context(), "where")
+	_, err := nodetest.Connect(t, nodes[0].URL()).With(mpreg.OnNode("node-1"), mpreg.At("shard=1")).Call(t.Context(), "where")
 	want := `node "node-1" does not provide function "where" with locs ["shard=1"]`
-	if e := testkit.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

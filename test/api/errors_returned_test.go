@@ -10,12 +10,13 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestErrorsReturnedInOtherWays checks all ways in which a Go function can return an
 // error: each of them works, or Register refuses the function.
 func TestErrorsReturnedInOtherWays(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	if err := s.Register("concrete", func() *mpreg.Error { return nil }); err == nil || !strings.Contains(err.Error(), "declare the return type as error") {
 		t.Errorf("a concrete error type: %v", err)
 	}
@@ -33,7 +34,7 @@ func TestErrorsReturnedInOtherWays(t *testing.T) {
 		"code": {2001, "mpreg: code 2001: no error message ("}, "wrapped": {2001, "no paper"}, "zero": {mpreg.Failed, "odd"},
 		"empty": {2002, "mpreg: code 2002: no error message ("}, "nil": {mpreg.Failed, "nil *mpreg.Error"},
 	} {
-		for way, c := range map[string]*mpreg.Client{"socket": testkit.Connect(t, s.URL()), "node": s.Client()} {
+		for way, c := range map[string]*mpreg.Client{"socket": nodetest.Connect(t, s.URL()), "node": s.Client()} {
 			if _, err := c.Call(t.Context(), name); !errors.Is(err, row.code) || !strings.Contains(err.Error(), row.says) {
 				t.Errorf("%s, %s: %v", way, name, err)
 			}
@@ -67,8 +68,8 @@ func TestErrorsThatPanic(t *testing.T) {
 			return v, err
 		}
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(failing))
-	client := testkit.Connect(t, s.URL())
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(failing))
+	client := nodetest.Connect(t, s.URL())
 	for name, failure := range failures {
 		want := mpreg.Internal
 		if failure == error(none) {
@@ -77,7 +78,7 @@ func TestErrorsThatPanic(t *testing.T) {
 		testkit.Must(t, s.Register(name, func() error { return failure }))
 		testkit.Must(t, s.Register("interceptor of "+name, func() {}))
 		for _, fn := range []string{name, "interceptor of " + name} {
-			if _, err := client.Call(t.Context(), fn); !errors.Is(err, want) || testkit.AsError(t, err).Executed != mpreg.ExecutedYes {
+			if _, err := client.Call(t.Context(), fn); !errors.Is(err, want) || nodetest.AsError(t, err).Executed != mpreg.ExecutedYes {
 				t.Errorf("%s: got %v, want %v, executed", fn, err, want)
 			}
 		}
@@ -90,13 +91,13 @@ func TestErrorsThatPanic(t *testing.T) {
 // TestUnencodableDetails checks that an error is sent even if one of its details can't be
 // encoded.
 func TestUnencodableDetails(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("f", func() error {
 		e := mpreg.Errorf(2002, "odd")
 		e.Details = map[string]any{"c": make(chan int)}
 		return e
 	}))
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "f")
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "f")
 	if !errors.Is(err, mpreg.Code(2002)) || !strings.Contains(err.Error(), "odd") {
 		t.Errorf("got %v", err)
 	}
@@ -109,14 +110,14 @@ func (explosive) MarshalJSON() ([]byte, error) { panic("boom") }
 
 // TestMarshalersThatPanic checks that a node survives values whose marshaling methods panic.
 func TestMarshalersThatPanic(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("detail", func() error {
 		e := mpreg.Errorf(2002, "odd")
 		e.Details = map[string]any{"x": explosive{}, "y": 1}
 		return e
 	}))
 	testkit.Must(t, s.Register("result", func() any { return explosive{} }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	_, err := c.Call(t.Context(), "detail")
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Code != 2002 || e.Details["y"] != int64(1) || e.Function != "detail" {

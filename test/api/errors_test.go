@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestErrorText checks that the text of an error says what failed, where, and whether the
@@ -77,8 +78,8 @@ func TestErrorIs(t *testing.T) {
 // made. The code stays, but the error is about the function itself, which ran. The
 // details have the original error.
 func TestNestedErrorIsPropagated(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n1"}, mpreg.WithCodec(codec.CBOR{}))
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1"}, mpreg.WithCodec(codec.CBOR{}))
+	nodetest.RegisterFunctions(t, &s.Registry)
 	pass := func(wrap string) func(context.Context, string) error {
 		return func(ctx context.Context, fn string) error {
 			_, err := mpreg.FromContext(ctx).Call(ctx, fn)
@@ -129,9 +130,9 @@ func TestNestedErrorIsPropagated(t *testing.T) {
 // TestFunctionReturnsContextError checks that a function that returns the error of its context fails
 // with DeadlineExceeded, as executed.
 func TestFunctionReturnsContextError(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("own", func() error { return context.DeadlineExceeded }))
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "own")
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "own")
 	if e := new(mpreg.Error); !errors.As(err, &e) || e.Code != mpreg.Failed || e.Executed != mpreg.ExecutedYes {
 		t.Errorf("a deadline of its own: %v", err)
 	}
@@ -140,7 +141,7 @@ func TestFunctionReturnsContextError(t *testing.T) {
 // TestExecutedOfInterceptors checks that an error that an interceptor got from another
 // call does not decide whether this call counts as executed.
 func TestExecutedOfInterceptors(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)
 			if inv.Function != "pay" {
@@ -150,7 +151,7 @@ func TestExecutedOfInterceptors(t *testing.T) {
 		}
 	}))
 	testkit.Must(t, s.Register("pay", func() {}))
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "pay")
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "pay")
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedYes || e.Function != "pay" || e.Code != mpreg.NotFound {
 		t.Errorf("got %v", err)
@@ -160,10 +161,10 @@ func TestExecutedOfInterceptors(t *testing.T) {
 // TestForeignCause checks that an Error that is the cause of the caller's context does
 // not become the error of the call.
 func TestForeignCause(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	started := make(chan struct{}, 1)
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { started <- struct{}{}; <-ctx.Done(); return ctx.Err() }))
-	for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		go func() { <-started; cancel(mpreg.Errorf(mpreg.NotFound, "of another call")) }()
 		if _, err := c.Call(ctx, "wait"); !errors.Is(err, context.Canceled) || errors.Is(err, mpreg.NotFound) {

@@ -8,13 +8,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestConnectErrorIsNotRepetitive checks that a client prints the prefix, code and execution status
 // once, however many nodes rejected it.
 func TestConnectErrorIsNotRepetitive(t *testing.T) {
-	a, b := testkit.Serve(t, mpreg.Config{ClusterID: "a"}), testkit.Serve(t, mpreg.Config{ClusterID: "b"})
-	client := testkit.Connect(t, a.URL()+","+b.URL(), mpreg.WithClusterID("c"))
+	a, b := nodetest.Serve(t, mpreg.Config{ClusterID: "a"}), nodetest.Serve(t, mpreg.Config{ClusterID: "b"})
+	client := nodetest.Connect(t, a.URL()+","+b.URL(), mpreg.WithClusterID("c"))
 	_, err := client.Call(t.Context(), "echo", 1)
 	if !errors.Is(err, mpreg.WrongCluster) {
 		t.Fatalf("got %v, want wrong_cluster", err)
@@ -31,7 +32,7 @@ func TestReadyErrorHasOnePrefix(t *testing.T) {
 	taken, _ := testkit.Listen(t)
 	defer taken.Close()
 	addr, _ := taken.Addr().(*net.TCPAddr)
-	s := testkit.NewServer(t, mpreg.Config{Host: "127.0.0.1", Port: addr.Port})
+	s := nodetest.NewServer(t, mpreg.Config{Host: "127.0.0.1", Port: addr.Port})
 	failure := s.Serve(t.Context())
 	err := s.Ready(t.Context())
 	if failure == nil || !errors.Is(err, failure) || strings.Count(err.Error(), "mpreg: ") != 1 {
@@ -45,7 +46,7 @@ func TestHintsSuggestValidValues(t *testing.T) {
 	if _, err := mpreg.ConfigFromEnv(); err == nil || strings.Contains(err.Error(), "-1") {
 		t.Errorf("MPREG_PORT=none: %v", err)
 	}
-	if _, err := testkit.Connect(t, "none").Call(t.Context(), "echo", 1); err == nil || strings.Contains(err.Error(), "empty") {
+	if _, err := nodetest.Connect(t, "none").Call(t.Context(), "echo", 1); err == nil || strings.Contains(err.Error(), "empty") {
 		t.Errorf("a client of the URL none: %v", err)
 	}
 }

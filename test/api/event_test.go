@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // observed returns the events of one request, up to its end.
@@ -36,10 +37,10 @@ func observed(t *testing.T, events <-chan mpreg.Event) []mpreg.Event {
 // order, with durations, sizes and errors.
 func TestObserver(t *testing.T) {
 	events, copies := make(chan mpreg.Event, 64), make(chan mpreg.Event, 64)
-	s := testkit.Serve(t, mpreg.Config{Name: "n1"},
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1"},
 		mpreg.WithObserver(func(_ context.Context, e mpreg.Event) { events <- e }),
 		mpreg.WithObserver(func(_ context.Context, e mpreg.Event) { copies <- e }))
-	testkit.RegisterFunctions(t, &s.Registry)
+	nodetest.RegisterFunctions(t, &s.Registry)
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	address := ws.LocalAddr().String()
 	for _, row := range []struct{ message, want string }{

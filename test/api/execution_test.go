@@ -9,15 +9,16 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // bubble runs f in a synctest bubble with a node on a network in memory.
 func bubble(t *testing.T, cfg mpreg.Config, f func(t *testing.T, s *mpreg.Server, c *mpreg.Client, stop func() error)) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.NewServer(t, cfg, mpreg.WithListener(network["node"]))
-		stop := testkit.Run(t, s)
-		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+		s := nodetest.NewServer(t, cfg, mpreg.WithListener(network["node"]))
+		stop := nodetest.Run(t, s)
+		c := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		f(t, s, c, stop)
 	})
 }

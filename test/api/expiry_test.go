@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -31,7 +32,7 @@ func forAnHour(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 func TestExpiryInJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{HandshakeTimeout: time.Minute, PingInterval: -1}, mpreg.WithListener(network["node"]), mpreg.WithAuthenticator(forAnHour))
+		s := nodetest.Serve(t, mpreg.Config{HandshakeTimeout: time.Minute, PingInterval: -1}, mpreg.WithListener(network["node"]), mpreg.WithAuthenticator(forAnHour))
 		testkit.Must(t, s.Register("wait", func(ctx context.Context) {
 			select {
 			case <-time.After(61 * time.Minute):
@@ -108,7 +109,7 @@ func TestExpiryInGo(t *testing.T) {
 // TestCredentials checks what an authenticator is told besides the token, in the handshake and for a
 // token in a message.
 func TestCredentials(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.TLS != nil || c.Headers.Get("X-Tenant") != "blue" || c != (mpreg.Credentials{Token: "x", RemoteAddr: c.RemoteAddr, Headers: c.Headers}) {
 			return mpreg.Identity{}, errors.New("another tenant")
 		}
@@ -134,9 +135,9 @@ func TestTokenIsWithdrawn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		name, shown := withTokens(t, "old")
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{TokenFile: name}, mpreg.WithListener(network["node"]))
-		follows := testkit.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), shown)
-		keeps := testkit.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), mpreg.WithToken("old"))
+		s := nodetest.Serve(t, mpreg.Config{TokenFile: name}, mpreg.WithListener(network["node"]))
+		follows := nodetest.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), shown)
+		keeps := nodetest.Connect(t, s.URL(), mpreg.WithDialer(network.Dial), mpreg.WithToken("old"))
 		for _, c := range []*mpreg.Client{follows, keeps} {
 			_, err := c.Call(t.Context(), "echo", 1)
 			testkit.Must(t, err)

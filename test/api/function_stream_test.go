@@ -11,12 +11,13 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestStreamInPlainCalls: a caller that does not ask for a stream gets a list of the items
 // and the same errors, for all types of items.
 func TestStreamInPlainCalls(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	type point struct{ X, Y int }
 	for name, fn := range map[string]any{
 		"up to": func(n int) iter.Seq2[int, error] {

@@ -20,6 +20,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // Types of TestRoundTrip.
@@ -39,7 +40,7 @@ type (
 // bothWays returns clients that carry values as JSON through a socket and as
 // CBOR within the node.
 func bothWays(t testing.TB, s *mpreg.Server) map[string]*mpreg.Client {
-	return map[string]*mpreg.Client{"json": testkit.Connect(t, s.URL()), "cbor": s.Client()}
+	return map[string]*mpreg.Client{"json": nodetest.Connect(t, s.URL()), "cbor": s.Client()}
 }
 
 // mirror registers a function that returns its parameter, a T. It returns a check that
@@ -68,7 +69,7 @@ func mirror[T any](t *testing.T, s *mpreg.Server, want T) func(t *testing.T, c *
 // TestRoundTrip: a value of every kind arrives at the function, and comes back to the
 // caller, unchanged.
 func TestRoundTrip(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	age, huge := 7, new(big.Int).Lsh(big.NewInt(1), 100)
 	checks := map[string]func(*testing.T, *mpreg.Client){
 		"bool":            mirror(t, s, true),
@@ -110,7 +111,7 @@ func TestRoundTrip(t *testing.T) {
 
 // TestShapes calls functions of every shape that a signature can have.
 func TestShapes(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	type point struct{ X, Y int }
 	for name, fn := range map[string]any{
 		"nothing":    func() {},
@@ -204,7 +205,7 @@ func TestRetainedArguments(t *testing.T) {
 		array    [2]*int
 		keywords *trainOptions
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	for way, c := range bothWays(t, s) {
 		var mu sync.Mutex
 		all, variadic := make(map[int]kept), make(map[int][]deep)
@@ -256,10 +257,10 @@ func TestRetainedArguments(t *testing.T) {
 // TestWritesBeforeResponse: a caller in the same process may read what a function wrote, once it
 // has the answer. The race detector has to see that order, for answers of each size.
 func TestWritesBeforeResponse(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	var last string
 	testkit.Must(t, s.Register("keep", func(x string) string { last = x; return x }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for _, size := range []int{1, 5_000, 70_000, 3 << 20} {
 		want := strings.Repeat("x", size)
 		if _, err := c.Call(t.Context(), "keep", want); err != nil || last != want {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestGoexitEvents checks that observers see the start and the failure of a function that
@@ -23,7 +24,7 @@ func TestGoexitEvents(t *testing.T) {
 			var mu sync.Mutex
 			var got []mpreg.EventKind
 			ended := make(chan struct{}, 1)
-			s := testkit.Serve(t, mpreg.Config{}, mpreg.WithObserver(func(_ context.Context, e mpreg.Event) {
+			s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithObserver(func(_ context.Context, e mpreg.Event) {
 				mu.Lock()
 				defer mu.Unlock()
 				if e.Kind == mpreg.RequestEnded {
@@ -38,7 +39,7 @@ func TestGoexitEvents(t *testing.T) {
 			if commands > 1 {
 				r.Add("echo", 1)
 			}
-			if _, err := testkit.Connect(t, s.URL()).Do(t.Context(), r); !errors.Is(err, mpreg.Internal) || testkit.AsError(t, err).Executed != mpreg.ExecutedYes {
+			if _, err := nodetest.Connect(t, s.URL()).Do(t.Context(), r); !errors.Is(err, mpreg.Internal) || nodetest.AsError(t, err).Executed != mpreg.ExecutedYes {
 				t.Errorf("got %v, want internal, executed", err)
 			}
 			testkit.Within(t, "the end of the request", ended)
@@ -55,7 +56,7 @@ func TestGoexitEvents(t *testing.T) {
 // TestGoexitNamesCommand checks that the error names the command that ended its goroutine,
 // even if that was the goroutine of the request.
 func TestGoexitNamesCommand(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("exit", func(...mpreg.Value) { runtime.Goexit() }))
 	for name, cmds := range map[string]string{
 		"alone":        `{"name":"x","fun":"exit"}`,
@@ -76,9 +77,9 @@ func TestGoexitNamesCommand(t *testing.T) {
 
 // TestGoexit checks that callers get an error if a function ends its goroutine.
 func TestGoexit(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("exit", runtime.Goexit))
-	for name, c := range map[string]*mpreg.Client{"socket": testkit.Connect(t, s.URL()), "node": s.Client()} {
+	for name, c := range map[string]*mpreg.Client{"socket": nodetest.Connect(t, s.URL()), "node": s.Client()} {
 		for _, commands := range []int{1, 2, 3} {
 			r := mpreg.NewRequest()
 			for range commands {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // shuffle returns commands in another order. The order in a request must not matter.
@@ -43,8 +44,8 @@ func fanIn(n int) (cmds []string, want string) {
 // TestNamesMode checks the results of JSON requests in which strings refer to commands by
 // name.
 func TestNamesMode(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{})
+	nodetest.RegisterFunctions(t, &s.Registry)
 	testkit.Must(t, s.Register("add1", func(x string) string { return x + "+" }))
 	chain100 := chain(100)
 	fanIn300, fanIn300Want := fanIn(300)
@@ -150,7 +151,7 @@ func decoded(t *testing.T, text string) (v any) {
 // TestLegacyRequestForm checks that a node accepts the form of older clients, which wrap the
 // request.
 func TestLegacyRequestForm(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"rpc","rpc":{"cmds":[{"name":"a","fun":"echo","args":["x"]}],"u":"abc"}}`)
 	if a := ws.Receive(); a.U != "abc" || string(a.R["a"]) != `"x"` {
@@ -161,13 +162,13 @@ func TestLegacyRequestForm(t *testing.T) {
 // TestExplicitRequest checks that a string in a request that was built in Go is never
 // taken for a reference.
 func TestExplicitRequest(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{})
+	nodetest.RegisterFunctions(t, &s.Registry)
 	type holder struct {
 		Ref  any            `json:"ref"`
 		More map[string]any `json:"more"`
 	}
-	for name, c := range map[string]*mpreg.Client{"socket": testkit.Connect(t, s.URL()), "node": s.Client()} {
+	for name, c := range map[string]*mpreg.Client{"socket": nodetest.Connect(t, s.URL()), "node": s.Client()} {
 		t.Run(name, func(t *testing.T) {
 			r := mpreg.NewRequest()
 			first := r.Add("echo", map[string]any{"label": "second", "tags": []string{"x", "y"}})
@@ -198,7 +199,7 @@ func TestExplicitRequest(t *testing.T) {
 
 // TestForeignCommand checks that a command of another request is refused as an argument.
 func TestForeignCommand(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	other := mpreg.NewRequest().Add("echo", 1)
 	for name, arg := range map[string]any{
 		"itself": other, "a field": other.Field("x"), "nested": []any{other},
@@ -215,7 +216,7 @@ func TestForeignCommand(t *testing.T) {
 
 // TestReports checks the levels and the summary that a request can ask for.
 func TestReports(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"rpc","u":"9","return_intermediate_results":true,"include_execution_summary":true,"cmds":[
 		{"name":"c","fun":"echos","args":["a","b"]},{"name":"a","fun":"echo","args":[1]},{"name":"b","fun":"echo","args":["a"]}]}`)
@@ -260,10 +261,10 @@ func TestReports(t *testing.T) {
 
 // TestParsedRequest checks that a client can send a request that was parsed from JSON.
 func TestParsedRequest(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	r, err := mpreg.ParseRequest([]byte(`{"return":["a"],"cmds":[{"name":"a","fun":"echo","args":[1.0]},{"name":"b","fun":"echos","args":["a","b"]}]}`))
 	testkit.Must(t, err)
-	resp, err := testkit.Connect(t, s.URL()).Do(t.Context(), r)
+	resp, err := nodetest.Connect(t, s.URL()).Do(t.Context(), r)
 	testkit.Must(t, err)
 	got := map[string]string{}
 	for name, v := range maps.All(resp.Results) {

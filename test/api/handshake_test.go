@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestOrigins: a page of a foreign origin can't use the access of its visitor.
@@ -51,7 +52,7 @@ func TestOrigins(t *testing.T) {
 		"a development server":        {nil, "http://localhost:5173", http.StatusForbidden},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{AllowedOrigins: row.allowed})
+			s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: row.allowed})
 			header := http.Header{}
 			if row.origin != "" {
 				header.Set("Origin", strings.Replace(row.origin, "HOST", strings.TrimPrefix(s.URL(), "ws://"), 1))
@@ -99,7 +100,7 @@ func TestRebinding(t *testing.T) {
 func TestOriginBehindProxy(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
-	testkit.Serve(t, mpreg.Config{AdvertisedURLs: []string{"wss://app.example.com/mpreg", "ws://localhost:6747"}}, mpreg.WithListener(l))
+	nodetest.Serve(t, mpreg.Config{AdvertisedURLs: []string{"wss://app.example.com/mpreg", "ws://localhost:6747"}}, mpreg.WithListener(l))
 	for _, row := range []struct {
 		origin, host string
 		want         int
@@ -144,8 +145,8 @@ func openPage(t *testing.T, url, origin, host string) (status int, body string) 
 // lets it in.
 func TestOriginRejected(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	stop := nodetest.Run(t, s)
 	const (
 		one  = "origin not allowed: add http://localhost:5173 to MPREG_ALLOWED_ORIGINS (Config.AllowedOrigins) to allow it"
 		file = "origin not allowed: the page has no origin (a local file, for example); " +
@@ -170,6 +171,6 @@ func TestOriginRejected(t *testing.T) {
 func serveNamed(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
-	testkit.Serve(t, mpreg.Config{AdvertisedURLs: []string{"ws://node.test"}, AllowedOrigins: []string{"HTTPS://app.test"}}, mpreg.WithListener(l))
+	nodetest.Serve(t, mpreg.Config{AdvertisedURLs: []string{"ws://node.test"}, AllowedOrigins: []string{"HTTPS://app.test"}}, mpreg.WithListener(l))
 	return l.Addr().String()
 }

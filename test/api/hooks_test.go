@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // trail records steps in the order in which they happen.
@@ -53,9 +54,9 @@ func (l *trail) passes(name string) mpreg.Interceptor {
 // around each call and on nodes around each command.
 func TestInterceptorOrder(t *testing.T) {
 	var l trail
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(l.passes("s1"), l.passes("s2")), mpreg.WithInterceptors(l.passes("s3")))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(l.passes("s1"), l.passes("s2")), mpreg.WithInterceptors(l.passes("s3")))
 	testkit.Must(t, s.Register("f", func(x int) int { l.add("f"); return x }))
-	c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(l.passes("c1")), mpreg.WithInterceptors(l.passes("c2")))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(l.passes("c1")), mpreg.WithInterceptors(l.passes("c2")))
 	node := []string{"> s1", "> s2", "> s3", "f", "< s3", "< s2", "< s1"}
 	_, err := c.With(mpreg.Header("k", "v")).Call(t.Context(), "f", 1)
 	testkit.Must(t, err)
@@ -81,7 +82,7 @@ func TestInterceptorOrder(t *testing.T) {
 func TestServerInterceptor(t *testing.T) {
 	type key struct{}
 	var l trail
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			switch inv.Locs = append(inv.Locs, ""); inv.Function {
 			case "cached":
@@ -113,7 +114,7 @@ func TestServerInterceptor(t *testing.T) {
 	for _, name := range []string{"cached", "refused", "plain", "panics", "replaced"} {
 		testkit.Must(t, s.Register(name, never))
 	}
-	c := testkit.Connect(t, s.URL(), mpreg.Header("h", "1"))
+	c := nodetest.Connect(t, s.URL(), mpreg.Header("h", "1"))
 	v, err := c.Call(t.Context(), "f", 7)
 	if err != nil || v.String() != `["derived7 7","derived7 7"]` {
 		t.Errorf("changed: %s, %v", v, err)
@@ -165,14 +166,14 @@ func TestInterceptorsAppend(t *testing.T) {
 			}
 		}
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(appends("node")))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(appends("node")))
 	locs := make([]string, 20)
 	for i := range locs {
 		locs[i] = fmt.Sprint("loc-", i)
 	}
 	testkit.Must(t, s.Register("count", func(args ...mpreg.Value) int { return len(args) }, locs...))
 	for _, with := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
-		c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(appends("client")), mpreg.WithCodec(with))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(appends("client")), mpreg.WithCodec(with))
 		for n := range locs {
 			if got, err := mpreg.Call[int](t.Context(), c, "count", make([]any, n)...); err != nil || got != n {
 				t.Errorf("%d arguments: %d, %v", n, got, err)
@@ -204,13 +205,13 @@ func TestInterceptorChangesAndFails(t *testing.T) {
 			return codec.Encode(codec.JSON{}, fmt.Sprint(asked, " ", info.Function, info.Command, info.Locs))
 		}
 	}
-	far := testkit.NewServer(t, mpreg.Config{}, mpreg.WithInterceptors(tells))
+	far := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithInterceptors(tells))
 	testkit.Must(t, far.Register("f", func(int) {}, "a", "b"))
-	testkit.Run(t, far)
-	near := testkit.NewServer(t, mpreg.Config{Peers: []string{far.URL()}}, mpreg.WithInterceptors(changes))
+	nodetest.Run(t, far)
+	near := nodetest.NewServer(t, mpreg.Config{Peers: []string{far.URL()}}, mpreg.WithInterceptors(changes))
 	testkit.Must(t, near.Register("f", func(int) {}, "a", "b"))
-	testkit.Run(t, near)
-	testkit.Acquainted(t, near, far)
+	nodetest.Run(t, near)
+	nodetest.Acquainted(t, near, far)
 	c := near.Client().With(mpreg.At("a", "b"))
 	for range 20 { // the first call begins at this node
 		if got, err := mpreg.Call[string](t.Context(), c, "f", 1); err != nil || got != "ff[a b] [1] ff[a b]" {
@@ -222,10 +223,10 @@ func TestInterceptorChangesAndFails(t *testing.T) {
 // TestClientInterceptor checks that an interceptor of a client sees Call and Do, and can
 // add headers, answer, and change the result.
 func TestClientInterceptor(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("headers", func(ctx context.Context) map[string]string { return mpreg.InfoFromContext(ctx).Headers }))
 	view := mpreg.Header("own", "1")
-	c := testkit.Connect(t, s.URL(), view, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	c := nodetest.Connect(t, s.URL(), view, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			switch {
 			case inv.Function == "offline":
@@ -279,7 +280,7 @@ func TestClientInterceptor(t *testing.T) {
 // never modified, and that the error of each call says whether the function ran.
 func TestSharedError(t *testing.T) {
 	shared := mpreg.Errorf(2001, "always the same")
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			if inv.Function == "after" {
 				_, _ = next(ctx, inv)
@@ -289,7 +290,7 @@ func TestSharedError(t *testing.T) {
 	}))
 	testkit.Must(t, s.Register("before", func() {}))
 	testkit.Must(t, s.Register("after", func() {}))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	var callers sync.WaitGroup
 	for i := range 20 {
 		fn, want := "before", mpreg.ExecutedNo
@@ -312,7 +313,7 @@ func TestSharedError(t *testing.T) {
 // TestHeadersOnTheWire checks that the headers and the trace of a JSON request reach the
 // function.
 func TestHeadersOnTheWire(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("headers", func(ctx context.Context) []string {
 		info := mpreg.InfoFromContext(ctx)
 		return []string{info.Headers["a"], info.Trace}
@@ -326,7 +327,7 @@ func TestHeadersOnTheWire(t *testing.T) {
 
 // TestLabelProfiles: while a function runs, its goroutine has the function's name as a label.
 func TestLabelProfiles(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(mpreg.LabelProfiles))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(mpreg.LabelProfiles))
 	testkit.Must(t, s.Register("label", func(ctx context.Context) string {
 		label, _ := pprof.Label(ctx, "function")
 		return label

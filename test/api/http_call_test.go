@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // webAnswer is the answer of a node to an HTTP request.
@@ -96,11 +97,11 @@ func offerForWeb(t *testing.T, s *mpreg.Server) {
 
 // TestCallByHTTP: a function can be called as with curl, directly and through another node.
 func TestCallByHTTP(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{Name: "a"})
+	s := nodetest.NewServer(t, mpreg.Config{Name: "a"})
 	offerForWeb(t, s)
-	testkit.Run(t, s)
-	near := testkit.Serve(t, mpreg.Config{Name: "b", Peers: []string{s.URL()}})
-	testkit.Acquainted(t, s, near)
+	nodetest.Run(t, s)
+	near := nodetest.Serve(t, mpreg.Config{Name: "b", Peers: []string{s.URL()}})
+	nodetest.Acquainted(t, s, near)
 
 	const jsonType, trace = "application/json", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	for _, row := range []struct {
@@ -138,10 +139,10 @@ func TestCallByHTTP(t *testing.T) {
 
 // TestErrorByHTTP: an error has the status that fits, and says whether the function may have run.
 func TestErrorByHTTP(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{MaxMessageBytes: 1000})
+	s := nodetest.NewServer(t, mpreg.Config{MaxMessageBytes: 1000})
 	offerForWeb(t, s)
 	testkit.Must(t, s.Register("long", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }))
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	for _, row := range []struct {
 		path, body string
 		status     int
@@ -195,8 +196,8 @@ func TestErrorByHTTP(t *testing.T) {
 // TestRejectedByHTTP: a caller that may call nothing gets an error in the same form as others, and so
 // does one whose arguments are nested too deep.
 func TestRejectedByHTTP(t *testing.T) {
-	open := testkit.Serve(t, mpreg.Config{Name: "n"})
-	guarded := testkit.Serve(t, mpreg.Config{Name: "n"}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+	open := nodetest.Serve(t, mpreg.Config{Name: "n"})
+	guarded := nodetest.Serve(t, mpreg.Config{Name: "n"}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Token != "good" {
 			return mpreg.Identity{}, errors.New("unknown")
 		}
@@ -225,7 +226,7 @@ func TestRejectedByHTTP(t *testing.T) {
 // TestGetRunsNothing: a link or an image in a page can't call a function, and a page of elsewhere
 // can't either.
 func TestGetRunsNothing(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{AllowedOrigins: []string{"https://app.example.com"}})
+	s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: []string{"https://app.example.com"}})
 	for _, row := range []struct {
 		method, origin string
 		status         int
@@ -257,7 +258,7 @@ func TestLongCallByHTTP(t *testing.T) { synctest.Test(t, testLongCallByHTTP) }
 
 func testLongCallByHTTP(t *testing.T) {
 	network := testkit.NewNetwork("node")
-	s := testkit.NewServer(t, mpreg.Config{HandshakeTimeout: 50 * time.Millisecond}, mpreg.WithListener(network["node"]))
+	s := nodetest.NewServer(t, mpreg.Config{HandshakeTimeout: 50 * time.Millisecond}, mpreg.WithListener(network["node"]))
 	more := make(chan bool)
 	testkit.Must(t, s.Register("late", func() iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) {
@@ -268,7 +269,7 @@ func testLongCallByHTTP(t *testing.T) {
 			}
 		}
 	}))
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	time.AfterFunc(200*time.Millisecond, func() { more <- true })
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://node/call/late", http.NoBody)
 	testkit.Must(t, err)
@@ -306,11 +307,11 @@ func TestAccessByHTTP(t *testing.T) {
 		}
 		return nil
 	})
-	far := testkit.NewServer(t, mpreg.Config{}, known, onlyAnn)
+	far := nodetest.NewServer(t, mpreg.Config{}, known, onlyAnn)
 	testkit.Must(t, far.Register("rows", func() int { return 7 }))
-	testkit.Run(t, far)
-	near := testkit.Serve(t, mpreg.Config{Peers: []string{far.URL()}}, known, mpreg.WithToken("node"))
-	testkit.Acquainted(t, near, far)
+	nodetest.Run(t, far)
+	near := nodetest.Serve(t, mpreg.Config{Peers: []string{far.URL()}}, known, mpreg.WithToken("node"))
+	nodetest.Acquainted(t, near, far)
 	for _, row := range []struct {
 		token  string
 		status int

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestHTTPCallAllocations limits what a call allocates beyond a handler that only copies the body, so that
@@ -42,7 +43,7 @@ func TestHTTPCallAllocations(t *testing.T) {
 		{"authenticated", []mpreg.ServerOption{rechecked}, 38},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{}, tt.options...)
+			s := nodetest.Serve(t, mpreg.Config{}, tt.options...)
 			s.MustRegister("add", func(a, b int) int { return a + b })
 			s.Handle("/debug/", http.NotFoundHandler())
 			if extra := allocationsPerPost(t, strings.TrimPrefix(s.URL(), "ws://")) - base; extra > tt.limit {

@@ -10,15 +10,16 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // FuzzHTTP: whatever a stranger sends by HTTP, the answer blames no function of the
 // node, and can be read.
 func FuzzHTTP(f *testing.F) {
-	s := testkit.NewServer(f, mpreg.Config{})
+	s := nodetest.NewServer(f, mpreg.Config{})
 	testkit.Must(f, s.Register("add", func(a, b int) int { return a + b }))
 	testkit.Must(f, s.Register("keys", func(k mpreg.Kwargs) int { return len(k) }))
-	testkit.Run(f, s)
+	nodetest.Run(f, s)
 	for _, seed := range [][6]string{
 		{"POST", "/call/add", "", "", "", "[1,2]"},
 		{"POST", "/call/keys", "timeout=2s&at=", "application/json", "text/event-stream", `{"a":[{}]}`},

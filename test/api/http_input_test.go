@@ -22,6 +22,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -369,11 +370,11 @@ func TestHTTPInputChargesLines(t *testing.T) {
 }
 
 func TestOpenAPIDescribesInput(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	testkit.Must(t, s.Register("store", func(string, io.Reader) {}))
 	testkit.Must(t, s.Register("flags", func(iter.Seq2[bool, error]) {}))
 	testkit.Must(t, s.Register("plain", func([]byte) {}))
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"worker-bytes","input":{"position":0,"bytes":true}},{"fun":"worker-plain"},`+
 		`{"fun":"worker-flags","input":{"position":0},"schema":{"params":[{"type":"array","items":{"type":"boolean"}}]}}`)
 	var document struct {

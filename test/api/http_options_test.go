@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestHTTPRejectsMalformedQuery(t *testing.T) {
@@ -84,7 +85,7 @@ func TestHTTPKeyAndPrefer(t *testing.T) {
 
 func TestHTTPChallenges(t *testing.T) {
 	const origin = "https://app.example"
-	s := testkit.Serve(t, mpreg.Config{AllowedOrigins: []string{origin}},
+	s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: []string{origin}},
 		mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 			return mpreg.Identity{}, errors.New("unknown")
 		}))
@@ -109,7 +110,7 @@ func TestHTTPChallenges(t *testing.T) {
 }
 
 func TestPreflightAllowsRequestHeaders(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{AllowedOrigins: []string{"https://app.example"}})
+	s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: []string{"https://app.example"}})
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodOptions, "http"+strings.TrimPrefix(s.URL(), "ws")+"/call/echo", nil)
 	testkit.Must(t, err)
 	request.Header.Set("Origin", "https://app.example")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // serveShards starts a node whose function "size" works at one shard and fails at another.
 func serveShards(t *testing.T, cfg mpreg.Config) *mpreg.Server {
 	cfg.Name = "one"
-	s := testkit.NewServer(t, cfg)
+	s := nodetest.NewServer(t, cfg)
 	testkit.Must(t, s.Register("size", func(ctx context.Context) (int, error) {
 		if mpreg.InfoFromContext(ctx).Shard != "shard=a" {
 			return 0, errors.New("disk error")
@@ -33,7 +34,7 @@ func serveShards(t *testing.T, cfg mpreg.Config) *mpreg.Server {
 		return 7, nil
 	}, "shard=a", "shard=é"))
 	testkit.Must(t, s.Register("zeros", func(n int) []int { return make([]int, n) }))
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	return s
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // hideWriter makes h call through middleware whose ResponseWriter has no optional methods.
@@ -114,7 +115,7 @@ func TestHTTPSlowDownload(t *testing.T) {
 func TestHTTPIdleConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
+		nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
 		conn, err := network.Dial(t.Context(), "", "node:1")
 		testkit.Must(t, err)
 		defer conn.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestLameDuckClosesHTTPConnections also covers a call that began before the shutdown.
@@ -20,7 +21,7 @@ func TestLameDuckClosesHTTPConnections(t *testing.T) {
 		release := make(chan struct{})
 		testkit.Must(t, s.Register("wait", func() { <-release }))
 		s.HandlePublic("/page", http.NotFoundHandler())
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		web := http.Client{Transport: &http.Transport{DialContext: network.Dial}}
 		closes := func(path string) (bool, error) {
 			r, err := web.Post("http://a:1"+path, "", http.NoBody)
@@ -51,7 +52,7 @@ func TestLameDuckClosesHTTPConnections(t *testing.T) {
 func TestStopRespondsOnAcceptedConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("a")
-		stop := testkit.Run(t, nodeOn(t, network, "a", mpreg.Config{}))
+		stop := nodetest.Run(t, nodeOn(t, network, "a", mpreg.Config{}))
 		conn, err := network.Dial(t.Context(), "tcp", "a:1")
 		testkit.Must(t, err)
 		defer func() { _ = conn.Close() }()

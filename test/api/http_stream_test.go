@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const typeEvents = "text/event-stream"
@@ -203,7 +204,7 @@ func TestHTTPInputLinesPrecedeWhatFollows(t *testing.T) {
 
 // BenchmarkItemsWithoutLink measures one small item over HTTP on loopback, and within the process.
 func BenchmarkItemsWithoutLink(b *testing.B) {
-	s := testkit.Serve(b, mpreg.Config{})
+	s := nodetest.Serve(b, mpreg.Config{})
 	s.MustRegister("sum", sumInput)
 	s.MustRegister("rows", func(n int) iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // get asks h for a path. headers are pairs; Host is one of them.
@@ -42,12 +43,12 @@ func wantStatus(t *testing.T, want int, got *http.Response) {
 
 // TestHealthWhileDraining: a node that drains is healthy, but not ready, and both can be read.
 func TestHealthWhileDraining(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	wantStatus(t, http.StatusServiceUnavailable, get(t, s.HTTP(), "/healthz"))
 	wantStatus(t, http.StatusServiceUnavailable, get(t, s.HTTP(), "/readyz"))
 	started, goOn := make(chan struct{}, 1), make(chan struct{})
 	testkit.Must(t, s.Register("wait", func() { started <- struct{}{}; <-goOn }))
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	read := func(path string) *http.Response {
 		r, err := http.Get("http" + strings.TrimPrefix(s.URL(), "ws") + path)
 		testkit.Must(t, err)
@@ -56,7 +57,7 @@ func TestHealthWhileDraining(t *testing.T) {
 	}
 	wantStatus(t, http.StatusOK, read("/healthz"))
 	wantStatus(t, http.StatusOK, read("/readyz"))
-	call := testkit.Later(func() (mpreg.Value, error) { return testkit.Connect(t, s.URL()).Call(t.Context(), "wait") })
+	call := testkit.Later(func() (mpreg.Value, error) { return nodetest.Connect(t, s.URL()).Call(t.Context(), "wait") })
 	testkit.Within(t, "the call", started)
 	stopped := testkit.Later(func() (any, error) { return nil, stop() })
 	testkit.Eventually(t, "drain", func() bool { return s.Status().State == "draining" })
@@ -78,18 +79,18 @@ func TestReadyAfterJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("a", "b")
 		node := func(name string, peers ...string) *mpreg.Server {
-			return testkit.NewServer(t, mpreg.Config{Name: name, Peers: peers, AdvertisedURLs: []string{"ws://" + name + ":1"}},
+			return nodetest.NewServer(t, mpreg.Config{Name: name, Peers: peers, AdvertisedURLs: []string{"ws://" + name + ":1"}},
 				mpreg.WithListener(network[name]), mpreg.WithDialer(network.Dial))
 		}
 		first := node("a", "ws://b:1")
-		stopFirst := testkit.Run(t, first)
+		stopFirst := nodetest.Run(t, first)
 		wantStatus(t, http.StatusServiceUnavailable, get(t, first.HTTP(), "/readyz"))
 		testkit.Pass(5 * time.Second)
 		wantStatus(t, http.StatusOK, get(t, first.HTTP(), "/readyz"))
 
 		second := node("b", "ws://a:1")
-		stopSecond := testkit.Run(t, second)
-		testkit.Acquainted(t, first, second)
+		stopSecond := nodetest.Run(t, second)
+		nodetest.Acquainted(t, first, second)
 		testkit.Pass(100 * time.Millisecond) // for the confirmation
 		wantStatus(t, http.StatusOK, get(t, second.HTTP(), "/readyz"))
 		testkit.Must(t, errors.Join(stopSecond(), stopFirst()))
@@ -106,7 +107,7 @@ func TestHandlers(t *testing.T) {
 	}
 	t.Run("without an authenticator", func(t *testing.T) {
 		l, url := testkit.Listen(t)
-		s := testkit.Serve(t, mpreg.Config{
+		s := nodetest.Serve(t, mpreg.Config{
 			AllowedOrigins: []string{"https://ops.example", "https://*.example.net"}, AdvertisedURLs: []string{"ws://node.internal:6747"},
 		}, mpreg.WithListener(l))
 		h := add(s)
@@ -133,12 +134,12 @@ func TestHandlers(t *testing.T) {
 		wantStatus(t, http.StatusUpgradeRequired, get(t, h, "/"))
 		wantStatus(t, http.StatusUpgradeRequired, get(t, s, "/public")) // mounted, it publishes nothing
 		wantStatus(t, http.StatusUpgradeRequired, get(t, s, "/healthz"))
-		if got, err := mpreg.Call[int](t.Context(), testkit.Connect(t, url+"/page/x"), "echo", 7); got != 7 {
+		if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, url+"/page/x"), "echo", 7); got != 7 {
 			t.Errorf("a websocket at the path of a page: %d, %v", got, err)
 		}
 	})
 	t.Run("with an authenticator", func(t *testing.T) {
-		h := add(testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+		h := add(nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 			if c.Token != "right" {
 				return mpreg.Identity{}, errors.New("unknown token")
 			}

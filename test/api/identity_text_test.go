@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestIdentityMustBeUTF8(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.AnyOf(
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.AnyOf(
 		mpreg.TokenHolder(mpreg.Identity{Name: "zoë", Claims: map[string]string{"città": "Köln"}}, "valid"),
 		mpreg.TokenHolder(mpreg.Identity{Name: "zo\xeb"}, "name"),
 		mpreg.TokenHolder(mpreg.Identity{Name: "a", Claims: map[string]string{"\xff": "x"}}, "key"),

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -47,14 +48,14 @@ func TestFunctionIgnoresContext(t *testing.T) {
 			testkit.Pass(2 * time.Second)
 			synctest.Wait()
 			const message = "function ignores the end of its context"
-			s := testkit.Status(t, c.Node(0).Server())
+			s := nodetest.Status(t, c.Node(0).Server())
 			told := strings.Contains(strings.Join(log.Take(), "\n"), message)
 			if diff := cmp.Diff(map[string]int{"stubborn": 2}, s.Ignoring); diff != "" || s.InFlight != 3 || !told {
 				t.Errorf("%s: %d in flight; told: %v; ignoring (-want +got):\n%s", way, s.InFlight, told, diff)
 			}
 			close(release)
 			synctest.Wait()
-			if s := testkit.Status(t, c.Node(0).Server()); s.Ignoring != nil || s.InFlight != 1 {
+			if s := nodetest.Status(t, c.Node(0).Server()); s.Ignoring != nil || s.InFlight != 1 {
 				t.Errorf("%s: afterwards %+v", way, s)
 			}
 		})
@@ -99,12 +100,12 @@ func TestFunctionIgnoresCommandCancellation(t *testing.T) {
 					t.Fatal(err)
 				}
 				testkit.Pass(3 * time.Second)
-				if s := testkit.Status(t, c.Node(0).Server()); !cmp.Equal(s.Ignoring, map[string]int{"stubborn": 1}) || s.InFlight != 2 {
+				if s := nodetest.Status(t, c.Node(0).Server()); !cmp.Equal(s.Ignoring, map[string]int{"stubborn": 1}) || s.InFlight != 2 {
 					t.Errorf("while it runs: ignoring %v, in flight %d", s.Ignoring, s.InFlight)
 				}
 				close(release)
 				synctest.Wait()
-				if s := testkit.Status(t, c.Node(0).Server()); s.Ignoring != nil || s.InFlight != 1 {
+				if s := nodetest.Status(t, c.Node(0).Server()); s.Ignoring != nil || s.InFlight != 1 {
 					t.Errorf("afterwards: ignoring %v, in flight %d", s.Ignoring, s.InFlight)
 				}
 			})

@@ -11,13 +11,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestInfo checks that a function gets the full Info of its call, and that Info is zero
 // outside of a call.
 func TestInfo(t *testing.T) {
 	infos := make(chan mpreg.Info, 1)
-	s := testkit.Serve(t, mpreg.Config{Name: "n1", Resources: []string{"gpu"}}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1", Resources: []string{"gpu"}}, mpreg.WithAuthenticator(tokens))
 	testkit.Must(t, s.Register("info", func(ctx context.Context) { infos <- mpreg.InfoFromContext(ctx) }, "a", "b"))
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"auth","u":"0","token":"ann"}`)
@@ -55,7 +56,7 @@ func TestInfo(t *testing.T) {
 // deadline of the context.
 func TestNestedCalls(t *testing.T) {
 	infos, deadlines := make(chan mpreg.Info, 1), make(chan time.Time, 1)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(tokens))
 	testkit.Must(t, s.Register("inner", func(ctx context.Context) {
 		deadline, _ := ctx.Deadline()
 		infos <- mpreg.InfoFromContext(ctx)
@@ -119,7 +120,7 @@ func TestFromContextOutside(t *testing.T) {
 
 // TestNodeClientClose checks that closing the client of a node does not close the node.
 func TestNodeClientClose(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("closes", func(ctx context.Context) error { return mpreg.FromContext(ctx).Close() }))
 	c := s.Client()
 	if _, err := c.Call(t.Context(), "closes"); err != nil {
@@ -135,7 +136,7 @@ func TestNodeClientClose(t *testing.T) {
 // read its Info while the node handles the failure of the function. The race detector
 // would report an error.
 func TestInfoOutlivesTheCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n"})
 	const calls = 20
 	asked := make(chan string, calls)
 	testkit.Must(t, s.Register("f", func(ctx context.Context) error {

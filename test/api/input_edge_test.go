@@ -15,16 +15,17 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 func TestInputInEveryCodec(t *testing.T) {
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, gobs{}} {
 		t.Run(c.Name(), func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(c))
+			s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(c))
 			s.MustRegister("sum", sumInput)
 			s.MustRegister("size", func(body io.Reader) (int64, error) { return io.Copy(io.Discard, body) })
-			client := testkit.Connect(t, s.URL(), mpreg.WithCodec(c))
+			client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c))
 			for _, row := range []struct {
 				fn  string
 				arg any

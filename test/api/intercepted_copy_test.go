@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // withHeader returns a copy of inv that has the header "shop".
@@ -20,7 +21,7 @@ func withHeader(inv *mpreg.Invocation, shop string) *mpreg.Invocation {
 
 // shopServer offers "shop", which returns that header, and "count", which streams 0, 1 and 2.
 func shopServer(t *testing.T, opts ...mpreg.ServerOption) *mpreg.Server {
-	s := testkit.Serve(t, mpreg.Config{}, opts...)
+	s := nodetest.Serve(t, mpreg.Config{}, opts...)
 	s.MustRegister("shop", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Headers["shop"] })
 	s.MustRegister("count", func() iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) { _ = yield(0, nil) && yield(1, nil) && yield(2, nil) }
@@ -103,11 +104,11 @@ func TestInterceptorPassesCopy(t *testing.T) {
 	s := shopServer(t)
 	for name, interceptor := range map[string]mpreg.Interceptor{"once": once, "retrying": retrying, "concurrent": concurrent} {
 		t.Run(name, func(t *testing.T) {
-			checkShop(t, testkit.Connect(t, s.URL(), mpreg.WithInterceptors(interceptor)), "a")
+			checkShop(t, nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(interceptor)), "a")
 		})
 	}
 	t.Run("node", func(t *testing.T) { // Info describes the original call
-		checkShop(t, testkit.Connect(t, shopServer(t, mpreg.WithInterceptors(once)).URL()), "")
+		checkShop(t, nodetest.Connect(t, shopServer(t, mpreg.WithInterceptors(once)).URL()), "")
 	})
 }
 
@@ -133,7 +134,7 @@ func TestExtraRequestsKeepResponse(t *testing.T) {
 	}
 	s := shopServer(t)
 	for want, interceptor := range map[string]mpreg.Interceptor{"": mirror, "a": audit} {
-		c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(interceptor))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(interceptor))
 		if got, err := doShop(t.Context(), c); got != want || err != nil {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestInterceptorsOfStreams: interceptors that answer, try again or fall back do for streams what they
@@ -61,7 +62,7 @@ func TestInterceptorsOfStreams(t *testing.T) {
 				} else {
 					ofClient = append(ofClient, mpreg.WithInterceptors(row.interceptor))
 				}
-				s := testkit.Serve(t, mpreg.Config{}, ofNode...)
+				s := nodetest.Serve(t, mpreg.Config{}, ofNode...)
 				runs := 0
 				testkit.Must(t, s.Register("f", func() iter.Seq2[int, error] {
 					return func(yield func(int, error) bool) {
@@ -79,7 +80,7 @@ func TestInterceptorsOfStreams(t *testing.T) {
 				}))
 				var got []int
 				var failure error
-				for n, err := range mpreg.Stream[int](t.Context(), testkit.Connect(t, s.URL(), ofClient...), "f") {
+				for n, err := range mpreg.Stream[int](t.Context(), nodetest.Connect(t, s.URL(), ofClient...), "f") {
 					if failure = err; err == nil {
 						got = append(got, n)
 					}
@@ -96,9 +97,9 @@ func TestInterceptorsOfStreams(t *testing.T) {
 // TestInvocationDescribesCall: an interceptor of a client sees whether a call is a stream, and which
 // node has to run it, and can send it to another node.
 func TestInvocationDescribesCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "here"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "here"})
 	var seen []string
-	c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	c := nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			kind := "call"
 			if inv.Stream {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -252,7 +253,7 @@ func interopFailure(message string) interopCase {
 		_, single := c.Call(t.Context(), "unary", request)
 		_, streamed := streamBlobs(t.Context(), c, slices.Values([]blobRequest{request}))
 		for _, err := range []error{single, streamed} {
-			if e := testkit.AsError(t, err); e.Code != interopCode || e.Message != message {
+			if e := nodetest.AsError(t, err); e.Code != interopCode || e.Message != message {
 				t.Errorf("got %v with the message %q", e.Code, e.Message)
 			}
 		}

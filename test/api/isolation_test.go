@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -149,7 +150,7 @@ func TestClientOverItsQuota(t *testing.T) {
 		testkit.Pass(time.Second)
 		close(start)
 		testkit.Pass(time.Second)
-		if _, err := greedy.Call(t.Context(), "export"); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {
+		if _, err := greedy.Call(t.Context(), "export"); nodetest.AsError(t, err).Details["limit"] != "in_flight_bytes" {
 			t.Errorf("the client with paused streams: %v", err)
 		}
 		for range 2 {
@@ -165,11 +166,11 @@ func TestQueuedItemsOfWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const items, size = 12, 1 << 20
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{MaxInFlightBytes: 16 << 20}, mpreg.WithListener(network["node"]))
+		s := nodetest.Serve(t, mpreg.Config{MaxInFlightBytes: 16 << 20}, mpreg.WithListener(network["node"]))
 		s.MustRegister("wait", func(ctx context.Context) { <-ctx.Done() })
 		worker := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		worker.Register(`{"fun":"items"}`)
-		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+		c := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		go func() { _, _ = c.Call(t.Context(), "wait") }() // an idle node admits anything
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
@@ -183,7 +184,7 @@ func TestQueuedItemsOfWorker(t *testing.T) {
 			worker.SendItem(call, `"`+strings.Repeat("x", size)+`"`)
 		}
 		synctest.Wait()
-		if _, err := c.Call(t.Context(), "echo", 1); testkit.AsError(t, err).Details["limit"] != "in_flight_bytes" {
+		if _, err := c.Call(t.Context(), "echo", 1); nodetest.AsError(t, err).Details["limit"] != "in_flight_bytes" {
 			t.Errorf("during the stream: %v", err)
 		}
 		cancel()

@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // Embedded types of TestKeywords.
@@ -45,7 +46,7 @@ type TrainBase struct {
 // TestKeywords: keyword arguments fill the last parameter by its JSON names. Fields that
 // are left out stay zero, and the whole parameter may be left out.
 func TestKeywords(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	show := func(o searchOptions) string {
 		rate := -1.0
 		if o.TrainBase != nil {
@@ -90,7 +91,7 @@ func TestKeywords(t *testing.T) {
 
 // TestKwargsParameter: the parameter has all keywords, as an any tree, and is never nil.
 func TestKwargsParameter(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	testkit.Must(t, s.Register("f", func(k mpreg.Kwargs) string { return fmt.Sprintf("%T%v %v", k["n"], k, k == nil) }))
 	for way, c := range bothWays(t, s) {
 		for _, row := range []struct {
@@ -112,7 +113,7 @@ func TestKwargsParameter(t *testing.T) {
 // TestKeywordsRejected: a name that is no keyword of the function is an error that lists
 // the keywords, and nothing runs.
 func TestKeywordsRejected(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	ran := func(o searchOptions) { t.Errorf("ran with %+v", o) }
 	type named struct {
 		Named  `json:"named"`
@@ -182,8 +183,8 @@ func TestKeywordsRejected(t *testing.T) {
 
 // TestKeywordsOnTheWire: no kwargs, null and {} are the same.
 func TestKeywordsOnTheWire(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	testkit.RegisterFunctions(t, &s.Registry)
+	s := nodetest.Serve(t, mpreg.Config{})
+	nodetest.RegisterFunctions(t, &s.Registry)
 	testkit.Must(t, s.Register("opt", func(o struct {
 		base
 		N int
@@ -210,7 +211,7 @@ func TestKeywordsOnTheWire(t *testing.T) {
 // TestBrokenTextInKeywords: a keyword that would arrive as another text is refused, also if the
 // function takes all keywords.
 func TestBrokenTextInKeywords(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("all", func(k mpreg.Kwargs) string { return fmt.Sprint(k["x"]) }))
 	testkit.Must(t, s.Register("one", func(k struct{ X string }) string { return k.X }))
 	half := codec.Raw(codec.JSON{}, []byte(`"\ud83d"`))

@@ -12,13 +12,14 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // nodeOn returns a node that listens at ws://name:1 on network.
 func nodeOn(t *testing.T, network testkit.Network, name string, cfg mpreg.Config, opts ...mpreg.ServerOption) *mpreg.Server {
 	t.Helper()
 	cfg.Name, cfg.AdvertisedURLs = name, []string{"ws://" + name + ":1"}
-	return testkit.NewServer(t, cfg, append(opts, mpreg.WithListener(network[name]), mpreg.WithDialer(network.Dial))...)
+	return nodetest.NewServer(t, cfg, append(opts, mpreg.WithListener(network[name]), mpreg.WithDialer(network.Dial))...)
 }
 
 // TestLameDuck checks that a lame duck fails its readiness probe but serves new clients, HTTP calls
@@ -30,7 +31,7 @@ func TestLameDuck(t *testing.T) {
 				network := testkit.NewNetwork("a", "b")
 				s := nodeOn(t, network, "a", mpreg.Config{LameDuck: time.Minute, DrainTimeout: time.Second},
 					mpreg.WithDrainAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil }))
-				stop := testkit.Run(t, s)
+				stop := nodetest.Run(t, s)
 				if get(t, s.HTTP(), "/readyz").Header.Get("Connection") != "" {
 					t.Error("a running node closes HTTP connections")
 				}
@@ -51,7 +52,7 @@ func TestLameDuck(t *testing.T) {
 					t.Errorf("state is %q", state)
 				}
 
-				_, err := testkit.Connect(t, s.URL(), mpreg.WithDialer(network.Dial)).Call(t.Context(), "echo", 1)
+				_, err := nodetest.Connect(t, s.URL(), mpreg.WithDialer(network.Dial)).Call(t.Context(), "echo", 1)
 				testkit.Must(t, err)
 				web := http.Client{Transport: &http.Transport{DialContext: network.Dial}}
 				r, err := web.Post("http://a:1/call/echo", "application/json", strings.NewReader("[1]"))
@@ -59,8 +60,8 @@ func TestLameDuck(t *testing.T) {
 				wantStatus(t, http.StatusOK, r)
 				testkit.Must(t, r.Body.Close())
 				peer := nodeOn(t, network, "b", mpreg.Config{Peers: []string{s.URL()}})
-				testkit.Run(t, peer)
-				testkit.Acquainted(t, s, peer)
+				nodetest.Run(t, peer)
+				nodetest.Acquainted(t, s, peer)
 
 				if len(stopped) > 0 {
 					t.Fatal("the node stopped during its lame-duck period")
@@ -79,7 +80,7 @@ func TestDrainTimeoutFollowsLameDuck(t *testing.T) {
 			testkit.Pass(90 * time.Second)
 			return ctx.Err()
 		}))
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		call := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "slow") })
 		testkit.Eventually(t, "the call", func() bool { return s.Status().InFlight == 1 })
 		testkit.Must(t, errors.Join(stop(), (<-call).Err))

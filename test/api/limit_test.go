@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -64,8 +65,8 @@ func fine(t *testing.T, c *mpreg.Client) {
 // once, while other links are served, and that the link is served again when its calls
 // have ended.
 func TestInFlightPerLink(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 3})
-	full, other := testkit.Connect(t, s.URL()), testkit.Connect(t, s.URL())
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlightPerLink: 3})
+	full, other := nodetest.Connect(t, s.URL()), nodetest.Connect(t, s.URL())
 	leave := occupy(t, s, full, 3)
 	refusedFor(t, full, "in_flight_per_link", 3)
 	fine(t, other)
@@ -77,8 +78,8 @@ func TestInFlightPerLink(t *testing.T) {
 // TestInFlightPerNode checks that a node with too many calls refuses further calls of all
 // clients.
 func TestInFlightPerNode(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlight: 3})
-	a, b := testkit.Connect(t, s.URL()), testkit.Connect(t, s.URL())
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlight: 3})
+	a, b := nodetest.Connect(t, s.URL()), nodetest.Connect(t, s.URL())
 	leaveA, leaveB := occupy(t, s, a, 2), occupy(t, s, b, 1)
 	for _, c := range []*mpreg.Client{a, b, s.Client()} {
 		refusedFor(t, c, "in_flight", 3)
@@ -92,7 +93,7 @@ func TestInFlightPerNode(t *testing.T) {
 // TestNestedWhenFull checks that functions that run can call others while the node is full: they would
 // fail half done. Only functions that call each other without end are refused.
 func TestNestedWhenFull(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlight: 3})
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlight: 3})
 	testkit.Must(t, s.Register("down", func(ctx context.Context, n int) (int, error) {
 		if n == 0 {
 			return 0, nil
@@ -100,7 +101,7 @@ func TestNestedWhenFull(t *testing.T) {
 		below, err := mpreg.Call[int](ctx, mpreg.FromContext(ctx), "down", n-1)
 		return below + 1, err
 	}))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	leave := occupy(t, s, c, 2)
 	if n, err := mpreg.Call[int](t.Context(), c, "down", 9); n != 9 || err != nil {
 		t.Errorf("got %d, %v", n, err)
@@ -114,7 +115,7 @@ func TestNestedWhenFull(t *testing.T) {
 // TestInFlightOfOne checks that a request no longer counts when its answer arrives: a
 // client that makes one call after the other never exceeds a limit of one.
 func TestInFlightOfOne(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlight: 1, MaxInFlightPerLink: 1})
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlight: 1, MaxInFlightPerLink: 1})
 	for name, c := range bothWays(t, s) {
 		for i := range 1000 {
 			if _, err := c.Call(t.Context(), "echo", i); err != nil {
@@ -127,20 +128,20 @@ func TestInFlightOfOne(t *testing.T) {
 // TestMaxLinks checks that a node with MaxLinks links refuses a further one in the
 // handshake.
 func TestMaxLinks(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxLinks: 2})
+	s := nodetest.Serve(t, mpreg.Config{MaxLinks: 2})
 	a, b := testkit.Dial(t, s.URL(), websocket.Dialer{}), testkit.Dial(t, s.URL(), websocket.Dialer{})
 	_, response, err := websocket.DefaultDialer.DialContext(t.Context(), s.URL(), nil)
 	if err == nil || response == nil || response.StatusCode != http.StatusServiceUnavailable {
 		t.Fatalf("the third: %v, %v", response, err)
 	}
 	_ = response.Body.Close()
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	if _, err := c.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a client: %v", err)
 	}
 	testkit.Must(t, c.Close()) // otherwise it would take the next free place
 	testkit.Must(t, a.Close())
-	testkit.Eventually(t, "a link is gone", func() bool { return testkit.Status(t, s).Links < 2 })
+	testkit.Eventually(t, "a link is gone", func() bool { return nodetest.Status(t, s).Links < 2 })
 	testkit.Dial(t, s.URL(), websocket.Dialer{}).Alive()
 	b.Alive()
 }

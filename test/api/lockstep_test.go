@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // A dialog is a bidirectional stream whose caller waits for the response to each item. On a real socket, its function
@@ -25,7 +26,7 @@ type dialog struct {
 func startDialog(t *testing.T) *dialog {
 	d := &dialog{t: t, say: make(chan string, 1), ended: make(chan error, 1)}
 	listener, url := testkit.Listen(t)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
 	s.MustRegister("twice", func(n int) int { return 2 * n })
 	s.MustRegister("repeat", func(in iter.Seq2[string, error]) iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {
@@ -38,7 +39,7 @@ func startDialog(t *testing.T) *dialog {
 			d.ended <- last
 		}
 	})
-	d.client = testkit.Connect(t, url)
+	d.client = nodetest.Connect(t, url)
 	ctx, cancel := context.WithCancel(t.Context())
 	next, stop := iter.Pull2(mpreg.Stream[string](ctx, d.client, "repeat", func(yield func(string) bool) {
 		for {

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -80,15 +81,15 @@ func connectOnSlowPaths(t *testing.T, test func(t *testing.T, f *congestion, con
 					return slowConn{conn}, err
 				})
 				f := new(congestion)
-				far := testkit.Serve(t, mpreg.Config{Name: "far"}, mpreg.WithListener(network["far"]), slowly)
+				far := nodetest.Serve(t, mpreg.Config{Name: "far"}, mpreg.WithListener(network["far"]), slowly)
 				f.register(far)
 				url, dialer := "ws://far", slowly
 				if path == "relayed" {
-					near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{url}}, mpreg.WithListener(network["near"]), slowly)
-					testkit.Acquainted(t, near, far)
+					near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{url}}, mpreg.WithListener(network["near"]), slowly)
+					nodetest.Acquainted(t, near, far)
 					url, dialer = "ws://near", mpreg.WithDialer(network.Dial)
 				}
-				test(t, f, func() *mpreg.Client { return testkit.Connect(t, url, dialer, mpreg.WithCodec(codec.CBOR{})) })
+				test(t, f, func() *mpreg.Client { return nodetest.Connect(t, url, dialer, mpreg.WithCodec(codec.CBOR{})) })
 			})
 		})
 	}
@@ -221,7 +222,7 @@ func TestExpiredRequestsAreNotSent(t *testing.T) {
 				if !errors.Is(err, context.DeadlineExceeded) {
 					t.Fatal(err)
 				}
-				if testkit.AsError(t, err).Executed == mpreg.ExecutedNo {
+				if nodetest.AsError(t, err).Executed == mpreg.ExecutedNo {
 					mayHaveRun--
 				}
 			}
@@ -241,7 +242,7 @@ func TestWithdrawnRequestIsNotExecuted(t *testing.T) {
 		testkit.Pass(time.Second + time.Millisecond)
 		// A relay withdraws the request at the same time, and its client cannot know that.
 		_, err := c.With(mpreg.Timeout(time.Millisecond)).Call(ctx, "put", []byte{}, time.Now())
-		if e := testkit.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedNo && t.Name() == "TestWithdrawnRequestIsNotExecuted/direct" {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedNo && t.Name() == "TestWithdrawnRequestIsNotExecuted/direct" {
 			t.Errorf("got %v, executed: %v", err, e.Executed)
 		}
 		cancel()
@@ -307,7 +308,7 @@ func TestRelayedItemsCountTowardMemory(t *testing.T) {
 			_, err := c.Call(t.Context(), "put", make([]byte, 4<<20), time.Now())
 			return err
 		}
-		if e := testkit.AsError(t, put()); e.Code != mpreg.ResourceExhausted || e.Node != "node-0" {
+		if e := nodetest.AsError(t, put()); e.Code != mpreg.ResourceExhausted || e.Node != "node-0" {
 			t.Errorf("beside the paused streams: %v", e)
 		}
 		cancel()
@@ -348,7 +349,7 @@ func TestRelayedStreamsDoNotLockOutCalls(t *testing.T) {
 			testkit.Must(t, err)
 		}
 		_, err := c.Call(ctx, "stall", endlessBytes(10_000))
-		if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
 			t.Errorf("one more upload: %v", e)
 		}
 		cancel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // refusals lets s tell of what it refuses.
@@ -61,11 +62,11 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"in_flight", "", mpreg.Config{MaxInFlight: 1}, nil, func(t *testing.T, s *mpreg.Server) {
 			leave := occupy(t, s, s.Client(), 1)
-			refusedFor(t, testkit.Connect(t, s.URL()), "in_flight", 1)
+			refusedFor(t, nodetest.Connect(t, s.URL()), "in_flight", 1)
 			leave()
 		}},
 		{"in_flight_per_link", "", mpreg.Config{MaxInFlightPerLink: 1}, nil, func(t *testing.T, s *mpreg.Server) {
-			c := testkit.Connect(t, s.URL())
+			c := nodetest.Connect(t, s.URL())
 			leave := occupy(t, s, c, 1)
 			refusedFor(t, c, "in_flight_per_link", 1)
 			leave()
@@ -75,7 +76,7 @@ func TestRefusals(t *testing.T) {
 			testkit.Must(t, s.Register("one", mpreg.Func(func() { entered <- struct{}{}; <-open }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1))))
 			first := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(context.Background(), "one") })
 			<-entered
-			if _, err := testkit.Connect(t, s.URL()).Call(t.Context(), "one"); !errors.Is(err, mpreg.ResourceExhausted) {
+			if _, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "one"); !errors.Is(err, mpreg.ResourceExhausted) {
 				t.Error(err)
 			}
 			close(open)
@@ -91,7 +92,7 @@ func TestRefusals(t *testing.T) {
 			knock(t, s, nil)
 		}},
 		{"authorizer", "echo", mpreg.Config{}, []mpreg.ServerOption{mpreg.WithAuthorizer(none)}, func(t *testing.T, s *mpreg.Server) {
-			if _, err := testkit.Connect(t, s.URL()).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Code(2001)) {
+			if _, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Code(2001)) {
 				t.Error(err)
 			}
 		}},
@@ -108,7 +109,7 @@ func TestRefusals(t *testing.T) {
 		}},
 	} {
 		t.Run(row.want, func(t *testing.T) {
-			s := testkit.Serve(t, row.config, row.options...)
+			s := nodetest.Serve(t, row.config, row.options...)
 			events := refusals(s)
 			row.do(t, s)
 			e := testkit.Within(t, "the event of the refusal", events)
@@ -125,7 +126,7 @@ func TestRefusals(t *testing.T) {
 // TestRefusedToNode checks that a node tells which other node a refused command came from.
 func TestRefusedToNode(t *testing.T) {
 	entered, open := make(chan struct{}), make(chan struct{})
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		if i == 1 {
 			testkit.Must(t, s.Register("one", mpreg.Func(func() { entered <- struct{}{}; <-open }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1))))
 		}
@@ -148,11 +149,11 @@ func TestRefusedToNode(t *testing.T) {
 // TestObserveLater checks that an observer that is added while a request runs hears of the
 // next one, and not of the end of this one.
 func TestObserveLater(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	before := make(chan mpreg.Event, 64)
 	s.Observe(func(_ context.Context, e mpreg.Event) { before <- e })
 	s.Observe(nil)
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	leave := occupy(t, s, s.Client(), 1)
 	later := make(chan mpreg.Event, 64)
 	s.Observe(func(_ context.Context, e mpreg.Event) { later <- e })
@@ -184,11 +185,11 @@ func TestObserveKinds(t *testing.T) {
 		{mpreg.RequestStarted}, {mpreg.RequestEnded}, {mpreg.RequestRefused}, {mpreg.CommandStarted}, {mpreg.CommandFailed},
 		{mpreg.CommandFinished, mpreg.CommandFailed}, {mpreg.RequestStarted, mpreg.CommandFinished}, happens,
 	} {
-		s := testkit.NewServer(t, mpreg.Config{})
+		s := nodetest.NewServer(t, mpreg.Config{})
 		testkit.Must(t, s.Register("fail", func() error { return errors.New("out of paper") }))
 		events := make(chan mpreg.Event, 64)
 		s.Observe(func(_ context.Context, e mpreg.Event) { events <- e }, kinds...)
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		_, _ = s.Client().Call(t.Context(), "echo", 1)
 		_, _ = s.Client().Call(t.Context(), "fail")
 		_, _ = s.Client().With(mpreg.WithClusterID("other")).Call(t.Context(), "echo", 1)

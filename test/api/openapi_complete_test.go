@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -135,7 +136,7 @@ func TestOpenAPIWithDenyingAndSilentNode(t *testing.T) {
 }
 
 func TestOpenAPIOperationIDs(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for _, name := range []string{"orders.list", "run", "get_user", "getUser", "store.upload", "2nd try"} {
 		testkit.Must(t, s.Register(name, func() {}))
 	}
@@ -160,7 +161,7 @@ func TestOpenAPIOperationIDs(t *testing.T) {
 // TestOpenAPIPreflight checks that a web page can fetch the document with a token, and see that it needs one.
 func TestOpenAPIPreflight(t *testing.T) {
 	const origin = "https://docs.example"
-	s := testkit.Serve(t, mpreg.Config{AllowedOrigins: []string{origin}},
+	s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: []string{origin}},
 		mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
 	for method, want := range map[string]int{http.MethodOptions: http.StatusNoContent, http.MethodGet: http.StatusUnauthorized} {
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), method, "/openapi.json", http.NoBody)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // invoice is a parameter with most of what a description can say.
@@ -28,7 +29,7 @@ type invoice struct {
 // TestOpenAPI: whatever the description of the functions allows is a call that succeeds, and the
 // results are as it says. It describes functions of other nodes, too.
 func TestOpenAPI(t *testing.T) {
-	far := testkit.NewServer(t, mpreg.Config{})
+	far := nodetest.NewServer(t, mpreg.Config{})
 	offerForWeb(t, far)
 	for name, fn := range map[string]any{
 		"bill":      func(i invoice) invoice { return i },
@@ -38,9 +39,9 @@ func TestOpenAPI(t *testing.T) {
 	} {
 		testkit.Must(t, far.Register(name, fn))
 	}
-	testkit.Run(t, far)
-	s := testkit.Serve(t, mpreg.Config{Peers: []string{far.URL()}})
-	testkit.Acquainted(t, s, far)
+	nodetest.Run(t, far)
+	s := nodetest.Serve(t, mpreg.Config{Peers: []string{far.URL()}})
+	nodetest.Acquainted(t, s, far)
 
 	var document struct {
 		Paths map[string]struct {

@@ -6,14 +6,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestOptionsAreNoArguments(t *testing.T) {
 	const echos mpreg.Def[func(context.Context, ...any) ([]any, error)] = "echos"
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ctx := t.Context()
-	for _, client := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
+	for _, client := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
 		do := func(build func(*mpreg.Request)) error {
 			r := mpreg.NewRequest()
 			build(r)

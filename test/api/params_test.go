@@ -15,7 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -30,7 +30,7 @@ func namedTransfer(_ context.Context, from, to string, cents int) (string, error
 
 func serveWithParams(t *testing.T) *mpreg.Server {
 	t.Helper()
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	search := func(text string, o pagingOptions) string { return fmt.Sprint(text, o) }
 	for name, fn := range map[string]*mpreg.Function{
 		"transfer": mpreg.Func(namedTransfer, mpreg.Params("from", "to", "cents")),
@@ -53,7 +53,7 @@ func serveWithParams(t *testing.T) *mpreg.Server {
 func TestParamsBindKeywords(t *testing.T) {
 	type kw = mpreg.Kwargs
 	s := serveWithParams(t)
-	for _, client := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
+	for _, client := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
 		for _, c := range []struct {
 			fn   string
 			args []any
@@ -107,7 +107,7 @@ func TestParamsRejectBadCalls(t *testing.T) {
 		{"each", []any{kw{"all": []pagingOptions{{Limit: 1}}}}, "all", "min=5"},
 	} {
 		_, err := client.Call(t.Context(), c.fn, c.args...)
-		e := testkit.AsError(t, err)
+		e := nodetest.AsError(t, err)
 		keyword, _ := e.Details["keyword"].(string)
 		if e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || keyword != c.keyword || !strings.Contains(e.Message, c.text) {
 			t.Errorf("%s%v: got %v with keyword %q, want %q with %q", c.fn, c.args, e, keyword, c.text, c.keyword)

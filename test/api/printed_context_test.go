@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // contextPrinter checks the contexts that application code receives.
@@ -80,7 +81,7 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 	const traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 	p := &contextPrinter{t: t, kept: make(map[string][]context.Context)}
 	t.Run("calls", func(t *testing.T) {
-		nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+		nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 			s.Handle("GET /route", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { p.see("a route", r.Context()) }))
 			testkit.Must(t, s.Register(fmt.Sprint("f", min(i, 1)), mpreg.Func(func(ctx context.Context) {
 				p.check(ctx, "a function")
@@ -96,7 +97,7 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 		}, p.options()...)
 
 		ctx := mpreg.ContextWithTrace(t.Context(), traceparent, "a="+testkit.Secret)
-		for _, client := range []*mpreg.Client{nodes[0].Client(), testkit.Connect(t, nodes[0].URL(), mpreg.WithToken(testkit.Secret))} {
+		for _, client := range []*mpreg.Client{nodes[0].Client(), nodetest.Connect(t, nodes[0].URL(), mpreg.WithToken(testkit.Secret))} {
 			for _, option := range []mpreg.CallOption{nil, mpreg.Prefer("a"), mpreg.Hedge(time.Nanosecond)} {
 				view := client.With(mpreg.Header("api-key", testkit.Secret), mpreg.WaitForRoute(), option)
 				graph := mpreg.NewRequest()
@@ -134,7 +135,7 @@ func TestPrintedContextsHideSecrets(t *testing.T) {
 }
 
 func TestPrintedInterceptorContextHidesSecrets(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			checkOpaque(t, ctx)
 			return next(ctx, inv)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -107,12 +108,12 @@ func printedObjectsHideSecrets(t *testing.T) {
 	checkOpaque(t, *client)
 	checkOpaque(t, server.Client().With(header))
 	checkOpaque(t, server)
-	checkOpaque(t, testkit.NewServer(t, mpreg.Config{Peers: []string{"ws://127.0.0.1:1?" + testkit.Secret}}, token))
+	checkOpaque(t, nodetest.NewServer(t, mpreg.Config{Peers: []string{"ws://127.0.0.1:1?" + testkit.Secret}}, token))
 	checkOpaque(t, []any{token, header, authenticator, server.HTTP()})
 }
 
 func TestClientHidesURLQuery(t *testing.T) {
-	server := testkit.Serve(t, mpreg.Config{})
+	server := nodetest.Serve(t, mpreg.Config{})
 	for name, url := range map[string]string{"live": server.URL(), "dead": "ws://127.0.0.1:" + testkit.FreePort(t)} {
 		logger := slog.New(slog.NewTextHandler(secretDetector{t}, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		client := mpreg.NewClient(url+"?key="+testkit.Secret, mpreg.WithLogger(logger),

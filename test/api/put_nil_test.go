@@ -8,13 +8,14 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestPutIntoNil checks that a place inside a nil value is an error, and one inside an empty map is not.
 func TestPutIntoNil(t *testing.T) {
 	for _, own := range []codec.Codec{codec.JSON{}, codec.CBOR{}, careless{}} {
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
-		c := testkit.Connect(t, s.URL(), mpreg.WithCodec(own))
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(own))
 		put := func(arg any, place string) error {
 			r := mpreg.NewRequest()
 			r.Add("echo", arg).Put(place, r.Add("echo", 1))

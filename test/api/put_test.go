@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 type putPicture struct {
@@ -27,12 +28,12 @@ type putOptions struct {
 // field would have been sent without it.
 func TestPut(t *testing.T) {
 	for _, own := range []codec.Codec{codec.JSON{}, codec.CBOR{}, careless{}} {
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
 		testkit.Must(t, s.Register("load", func(name string) putPicture { return putPicture{640, name} }))
 		testkit.Must(t, s.Register("describe", func(prefix string, o putOptions) string {
 			return fmt.Sprint(prefix, o.Lang, o.Image, *o.Thumb, o.Sizes)
 		}))
-		c := testkit.Connect(t, s.URL(), mpreg.WithCodec(own))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(own))
 		r := mpreg.NewRequest()
 		img := r.Add("load", "cat")
 		field := r.Add("describe", "> ", putOptions{Lang: "en", Sizes: []int{1, 2}}).
@@ -55,7 +56,7 @@ func TestPut(t *testing.T) {
 
 // TestPutInvalidPath: a place that can't be there is refused before anything is sent.
 func TestPutInvalidPath(t *testing.T) {
-	c := testkit.Serve(t, mpreg.Config{}).Client()
+	c := nodetest.Serve(t, mpreg.Config{}).Client()
 	for place, want := range map[string]string{
 		"imgae":           `has no field with the JSON name "imgae"`,
 		"/args/1":         `argument "1" does not exist`,

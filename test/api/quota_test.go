@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestBytesOfOneClient checks that a client holds at most half of the bytes, by messages that wait
@@ -30,9 +31,9 @@ func TestBytesOfOneClient(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := testkit.NewNetwork("node")
 				cfg := mpreg.Config{MaxInFlightBytes: most, MaxLeaseBytes: 1} // results that wait in a file cost no memory
-				testkit.Serve(t, cfg, mpreg.WithListener(network["node"]))
+				nodetest.Serve(t, cfg, mpreg.WithListener(network["node"]))
 				greedy := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
-				other := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+				other := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 				for i := range 12 {
 					greedy.Send(fmt.Sprintf(`{"role":"rpc","u":"%d","wait_for_route":true,"cmds":[%s]}`, i, commands))
 					synctest.Wait() // results count only once they exist, so concurrent commands can overshoot the quota
@@ -52,7 +53,7 @@ func TestBytesOfOneClient(t *testing.T) {
 // TestUnauthenticatedConnectionLimit checks that programs without a token take only a part of the links, and that a
 // program that logs in gives its place to another one.
 func TestUnauthenticatedConnectionLimit(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxLinks: 8}, mpreg.WithAuthenticator(tokens))
+	s := nodetest.Serve(t, mpreg.Config{MaxLinks: 8}, mpreg.WithAuthenticator(tokens))
 	first := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	testkit.Dial(t, s.URL(), websocket.Dialer{})
 	third := func() int {
@@ -66,20 +67,20 @@ func TestUnauthenticatedConnectionLimit(t *testing.T) {
 	if got := third(); got != http.StatusServiceUnavailable {
 		t.Errorf("a third link without a token: status %d", got)
 	}
-	fine(t, testkit.Connect(t, s.URL(), mpreg.WithToken("ann")))
+	fine(t, nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")))
 	first.Send(`{"role":"auth","u":"0","token":"ann"}`)
 	first.Receive()
 	if got := third(); got != http.StatusSwitchingProtocols {
 		t.Errorf("after one has logged in: status %d", got)
 	}
-	if n := testkit.Status(t, s).Refused["links_without_token"]; n != 1 {
+	if n := nodetest.Status(t, s).Refused["links_without_token"]; n != 1 {
 		t.Errorf("%d links were refused, want 1", n)
 	}
 }
 
 // TestProvidersOfManyLocs checks that one call can't ask for more locs than any other.
 func TestProvidersOfManyLocs(t *testing.T) {
-	c := testkit.Connect(t, testkit.Serve(t, mpreg.Config{Resources: []string{"x"}}).URL())
+	c := nodetest.Connect(t, nodetest.Serve(t, mpreg.Config{Resources: []string{"x"}}).URL())
 	args := []any{"echo"}
 	for range 256 {
 		args = append(args, "x")
@@ -95,13 +96,13 @@ func TestProvidersOfManyLocs(t *testing.T) {
 // TestKeysOfPeers checks that neither the status nor the log tells the query of a peer's URL.
 func TestKeysOfPeers(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	s := testkit.NewServer(t, mpreg.Config{Peers: []string{testkit.Nowhere + "/mpreg?key=s3cret"}}, mpreg.WithLogger(log.Logger()))
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{Peers: []string{testkit.Nowhere + "/mpreg?key=s3cret"}}, mpreg.WithLogger(log.Logger()))
+	stop := nodetest.Run(t, s)
 	testkit.Eventually(t, "the peer was dialed", func() bool {
-		seeds := testkit.Status(t, s).Seeds
+		seeds := nodetest.Status(t, s).Seeds
 		return len(seeds) == 1 && seeds[0].Error != ""
 	})
-	if seed := testkit.Status(t, s).Seeds[0]; seed.URL != testkit.Nowhere+"/mpreg?…" || strings.Contains(seed.Error, "s3cret") {
+	if seed := nodetest.Status(t, s).Seeds[0]; seed.URL != testkit.Nowhere+"/mpreg?…" || strings.Contains(seed.Error, "s3cret") {
 		t.Errorf("got %+v", seed)
 	}
 	log.Await(t, "/mpreg?…")
@@ -115,8 +116,8 @@ func TestKeysOfPeers(t *testing.T) {
 // a panic at another place is logged too.
 func TestPanicsInTheLog(t *testing.T) {
 	log := new(testkit.Journal)
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	stop := nodetest.Run(t, s)
 	var none []int
 	testkit.Must(t, s.Register("f", func(n int) int {
 		if n == 0 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const (
@@ -62,10 +63,10 @@ func TestRejectedNodeIsNotReady(t *testing.T) {
 						}
 						return mpreg.Identity{Name: c.Token, Node: c.Token == "node" || fixed.Load()}, nil
 					}))
-				testkit.Run(t, seed)
+				nodetest.Run(t, seed)
 				s := nodeOn(t, network, "b", mpreg.Config{ClusterID: tt.cluster, Peers: []string{seed.URL(), "ws://down:1"}},
 					mpreg.WithToken(tt.token))
-				testkit.Run(t, s)
+				nodetest.Run(t, s)
 				testkit.Pass(time.Minute)
 				wantReadiness(t, s, tt.reason)
 				wantReadiness(t, seed, "")
@@ -107,7 +108,7 @@ func testRejectedCertificate(t *testing.T) {
 	const host = "127.0.0.1" // the name in the certificates
 	ca, other, network := testkit.NewCA(t), testkit.NewCA(t), testkit.NewNetwork(host)
 	cert, key := ca.Issue("seed")
-	seed := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, mpreg.WithListener(network[host]))
+	seed := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, mpreg.WithListener(network[host]))
 	foreign, err := tls.LoadX509KeyPair(other.Issue("node"))
 	testkit.Must(t, err)
 	for reason, tt := range map[string]struct {
@@ -121,7 +122,7 @@ func testRejectedCertificate(t *testing.T) {
 		config := tt.trusts.Trusted()
 		config.Certificates = []tls.Certificate{foreign}
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return tt.presents, nil }
-		s := testkit.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithTLS(config),
+		s := nodetest.Serve(t, mpreg.Config{Peers: []string{seed.URL()}}, mpreg.WithTLS(config),
 			mpreg.WithListener(testkit.NewNetwork("node")["node"]), mpreg.WithDialer(dialBuffered(network)))
 		testkit.Pass(10 * time.Second)
 		wantReadiness(t, s, reason)
@@ -139,8 +140,8 @@ func TestNodeWithWrongSchemeIsNotReady(t *testing.T) {
 				cfg.TLSCert, cfg.TLSKey = testkit.NewCA(t).Issue("seed")
 			}
 			network := testkit.NewNetwork("127.0.0.1", "node")
-			testkit.Serve(t, cfg, mpreg.WithListener(network["127.0.0.1"]))
-			s := testkit.Serve(t, mpreg.Config{Peers: []string{url}},
+			nodetest.Serve(t, cfg, mpreg.WithListener(network["127.0.0.1"]))
+			s := nodetest.Serve(t, mpreg.Config{Peers: []string{url}},
 				mpreg.WithListener(network["node"]), mpreg.WithDialer(dialBuffered(network)))
 			testkit.Pass(10 * time.Second)
 			wantReadiness(t, s, cannotJoin+reason)
@@ -153,10 +154,10 @@ func TestMisconfiguredNewcomer(t *testing.T) {
 	run := func(t *testing.T, headStart time.Duration) (first *mpreg.Server, stopNewcomer func() error) {
 		network, cfg := testkit.NewNetwork("a", "b"), mpreg.Config{Peers: []string{"ws://a:1", "ws://b:1"}}
 		first = nodeOn(t, network, "a", cfg, mpreg.WithToken("right"))
-		testkit.Run(t, first)
+		nodetest.Run(t, first)
 		testkit.Pass(headStart)
 		newcomer := nodeOn(t, network, "b", cfg, mpreg.WithToken("wrong"))
-		stopNewcomer = testkit.Run(t, newcomer)
+		stopNewcomer = nodetest.Run(t, newcomer)
 		testkit.Pass(time.Minute)
 		wantReadiness(t, newcomer, tokenRejected)
 		return first, stopNewcomer
@@ -183,7 +184,7 @@ func TestMisconfiguredNewcomer(t *testing.T) {
 func TestRejectionAfterSlowLookup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("a", "b")
-		testkit.Run(t, nodeOn(t, network, "a", mpreg.Config{}, mpreg.WithToken("right")))
+		nodetest.Run(t, nodeOn(t, network, "a", mpreg.Config{}, mpreg.WithToken("right")))
 		s := nodeOn(t, network, "b", mpreg.Config{}, mpreg.WithToken("wrong"),
 			mpreg.WithPeers(func(ctx context.Context) ([]string, error) {
 				select {
@@ -192,7 +193,7 @@ func TestRejectionAfterSlowLookup(t *testing.T) {
 				}
 				return []string{"ws://a:1"}, nil
 			}))
-		testkit.Run(t, s)
+		nodetest.Run(t, s)
 		testkit.Pass(time.Minute)
 		wantReadiness(t, s, tokenRejected)
 	})

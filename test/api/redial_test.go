@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestClientRedialsDespiteUnreachableAddresses checks that a client rides out a short outage of its
@@ -29,12 +30,12 @@ func TestClientRedialsDespiteUnreachableAddresses(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := testkit.NewNetwork("a", "b")
 				a, b := nodeOn(t, network, "a", mpreg.Config{}), nodeOn(t, network, "b", mpreg.Config{Peers: []string{"ws://a:1"}})
-				stopA := testkit.Run(t, a)
-				testkit.Run(t, b)
-				testkit.Acquainted(t, a, b)
+				stopA := nodetest.Run(t, a)
+				nodetest.Run(t, b)
+				nodetest.Acquainted(t, a, b)
 				var backend atomic.Value
 				backend.Store("a:1")
-				client := testkit.Connect(t, tt.urls, append(tt.opts, mpreg.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
+				client := nodetest.Connect(t, tt.urls, append(tt.opts, mpreg.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) {
 					if addr != "lb:1" {
 						<-ctx.Done()
 						return nil, ctx.Err()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestNames checks that Register refuses names of functions and locs that can't be sent
@@ -87,7 +88,7 @@ func TestRegisterRejectsInvalidDescription(t *testing.T) {
 			t.Errorf("%q: %d offers", row.says, n)
 		}
 	}
-	s := testkit.NewServer(t, mpreg.Config{Resources: []string{"kept"}})
+	s := nodetest.NewServer(t, mpreg.Config{Resources: []string{"kept"}})
 	if err := s.SetResources(locs...); err == nil || !strings.Contains(err.Error(), "too many locs: 1025 (limit 1024)") {
 		t.Errorf("SetResources: %v", err)
 	}
@@ -314,7 +315,7 @@ func subset(a, b []string) bool {
 // TestResources checks that the resources of a node count as locs of all its functions,
 // and can change while the node runs.
 func TestResources(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Resources: []string{"gpu", "eu"}})
+	s := nodetest.Serve(t, mpreg.Config{Resources: []string{"gpu", "eu"}})
 	testkit.Must(t, s.Register("where", func() string { return "anywhere" }))
 	testkit.Must(t, s.Register("where", func() string { return "here" }, "room"))
 	c := s.Client()
@@ -359,7 +360,7 @@ func TestResources(t *testing.T) {
 // TestRegistryConcurrent registers and withdraws functions while others are looked up,
 // called and listed.
 func TestRegistryConcurrent(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("f", func() string { return "stays" }, "stays"))
 	var workers sync.WaitGroup
 	for w := range 8 {

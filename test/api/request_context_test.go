@@ -10,11 +10,12 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestDerivedContextsHaveNoGoroutines: what a function derives from its context costs no goroutine.
 func TestDerivedContextsHaveNoGoroutines(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	const derived = 1000
 	testkit.Must(t, s.Register("f", func(ctx context.Context) int {
 		before := runtime.NumGoroutine()
@@ -24,7 +25,7 @@ func TestDerivedContextsHaveNoGoroutines(t *testing.T) {
 		}
 		return runtime.NumGoroutine() - before
 	}))
-	if n, err := mpreg.Call[int](t.Context(), testkit.Connect(t, s.URL()), "f"); n > derived/10 || err != nil {
+	if n, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, s.URL()), "f"); n > derived/10 || err != nil {
 		t.Errorf("%d contexts took %d goroutines, %v", derived, n, err)
 	}
 }
@@ -33,7 +34,7 @@ func TestDerivedContextsHaveNoGoroutines(t *testing.T) {
 // ended, as contexts of the standard library do. One without the end of the call does not end with
 // it, nor for its reason.
 func TestCausesOfContexts(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	type seen struct{ before, cause, derived, detached, call error }
 	begun, ended := make(chan struct{}), make(chan seen, 1)
 	testkit.Must(t, s.Register("f", func(ctx context.Context) {
@@ -69,11 +70,11 @@ func TestCausesOfContexts(t *testing.T) {
 
 // TestCauseIsStable: the cause of a context that has ended does not change when its link ends later.
 func TestCauseIsStable(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	kept := make(chan context.Context, 1)
 	testkit.Must(t, s.Register("keep", func(ctx context.Context) { kept <- ctx }))
-	stop := testkit.Run(t, s)
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "keep")
+	stop := nodetest.Run(t, s)
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "keep")
 	testkit.Must(t, err)
 	ctx := <-kept
 	<-ctx.Done()

@@ -14,11 +14,12 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestMisplacedCommands: a command means its result within its request only.
 func TestMisplacedCommands(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	c := s.Client()
 	r := mpreg.NewRequest()
 	cmd := r.Add("echo", 1)
@@ -45,7 +46,7 @@ func TestMisplacedCommands(t *testing.T) {
 
 // TestValueOfLaterCommand: a command added after Do has no result.
 func TestValueOfLaterCommand(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	r := mpreg.NewRequest()
 	r.Add("echo", 1)
 	resp, err := s.Client().Do(t.Context(), r)
@@ -57,7 +58,7 @@ func TestValueOfLaterCommand(t *testing.T) {
 
 // TestRequestAsJSON: a request that was built, written and read again gives the same results.
 func TestRequestAsJSON(t *testing.T) {
-	c := testkit.Serve(t, mpreg.Config{}).Client()
+	c := nodetest.Serve(t, mpreg.Config{}).Client()
 	r := mpreg.NewRequest()
 	first := r.Add("echo", map[string]any{"a/b": []int{1, 2}}).Named("first")
 	r.Add("echos", first.Field("a/b", 1), first, "first").Named("out").At()
@@ -118,10 +119,10 @@ func (careless) Append(dst []byte, v any) ([]byte, error) {
 func TestReferencesInOwnCodec(t *testing.T) {
 	for _, own := range []codec.Codec{gobs{}, careless{}, codec.CBOR{}, codec.JSON{}} {
 		t.Run(own.Name(), func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
+			s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
 			testkit.Must(t, s.Register("inc", func(n int) int { return n + 1 }))
 			testkit.Must(t, s.Register("sum", func(list []int, o struct{ And int }) int { return list[0] + list[1] + o.And }))
-			c := testkit.Connect(t, s.URL(), mpreg.WithCodec(own))
+			c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(own))
 			r := mpreg.NewRequest()
 			one := r.Add("inc", 0)
 			two := r.Add("inc", one)
@@ -146,9 +147,9 @@ func TestReferencesInOwnCodec(t *testing.T) {
 // TestArgumentsBesideReferences: the codec of the client encodes the arguments that have no
 // command in them.
 func TestArgumentsBesideReferences(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("types", func(a, b any) string { return fmt.Sprintf("%T %T", a, b) }))
-	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))
 	r := mpreg.NewRequest()
 	last := r.Add("types", []byte("raw"), r.Add("echo", 1.5))
 	resp, err := c.Do(t.Context(), r)
@@ -162,9 +163,9 @@ func TestArgumentsBesideReferences(t *testing.T) {
 // without one, also in the codec of an application.
 func TestWithinArgumentWithReference(t *testing.T) {
 	for _, own := range []codec.Codec{codec.CBOR{}, careless{}} {
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(own))
 		testkit.Must(t, s.Register("show", func(v any) string { return fmt.Sprintf("%#v", v) }))
-		c := testkit.Connect(t, s.URL(), mpreg.WithCodec(own))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(own))
 		r := mpreg.NewRequest()
 		number := r.Add("echo", map[string][]int{"a/b": {7, 8}})
 		shown := r.Add("show", []any{[]byte("raw"), number.Field("a/b", 1), math.Inf(1), "null", map[int]any{5: number.Field("a/b", 0)}})
@@ -179,9 +180,9 @@ func TestWithinArgumentWithReference(t *testing.T) {
 
 // TestArgumentsThatWouldArriveEmpty: a request refuses the arguments that a call refuses.
 func TestArgumentsThatWouldArriveEmpty(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
-		client := testkit.Connect(t, s.URL(), mpreg.WithCodec(c))
+		client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c))
 		lost := new(atomic.Int64)
 		lost.Store(5)
 		for _, arg := range []any{"\xff", lost} {
@@ -197,7 +198,7 @@ func TestArgumentsThatWouldArriveEmpty(t *testing.T) {
 // TestForwardedValueKeepsBytes: a Value that a function passes on arrives as the bytes that it is, whatever the
 // codec of the node's own client: in a call, and beside a command.
 func TestForwardedValueKeepsBytes(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	show := func(v any, _ ...int) string { return fmt.Sprintf("%#v", v) }
 	testkit.Must(t, s.Register("show", show))
 	testkit.Must(t, s.Register("call", func(ctx context.Context, v mpreg.Value) (mpreg.Value, error) {
@@ -212,7 +213,7 @@ func TestForwardedValueKeepsBytes(t *testing.T) {
 		}
 		return mpreg.Get[string](resp, shown)
 	}))
-	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))
 	for _, v := range []any{[]byte("abc"), math.Inf(1)} {
 		for _, by := range []string{"call", "do"} {
 			if got, err := mpreg.Call[string](t.Context(), c, by, v); got != show(v) || err != nil {
@@ -226,7 +227,7 @@ func TestForwardedValueKeepsBytes(t *testing.T) {
 // another goroutine encodes a command.
 func TestTextLikeReference(t *testing.T) {
 	const text = "\x00mpreg-ref:1:c0"
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	other := mpreg.NewRequest().Add("echo", 1)
 	argument := whileEncoded{text, other}
 	if got, err := mpreg.Call[string](t.Context(), s.Client(), "echo", argument); got != text || err != nil {
@@ -256,7 +257,7 @@ func (w whileEncoded) MarshalJSON() ([]byte, error) {
 
 // TestArgumentWithinItself: the search for commands in an argument ends.
 func TestArgumentWithinItself(t *testing.T) {
-	c := testkit.Connect(t, testkit.Serve(t, mpreg.Config{}).URL(), mpreg.WithCodec(careless{}))
+	c := nodetest.Connect(t, nodetest.Serve(t, mpreg.Config{}).URL(), mpreg.WithCodec(careless{}))
 	list := []any{nil, nil}
 	list[0], list[1] = list, map[string]any{"list": &list}
 	r := mpreg.NewRequest()
@@ -269,10 +270,10 @@ func TestArgumentWithinItself(t *testing.T) {
 // TestCommandOutsideRequest checks that a call refuses a command among its arguments, in each
 // codec, and as a keyword too: it stands for a result only within its request.
 func TestCommandOutsideRequest(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	command := mpreg.NewRequest().Add("echo", 1)
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, gobs{}} {
-		client := testkit.Connect(t, s.URL(), mpreg.WithCodec(c))
+		client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c))
 		for _, args := range [][]any{{command}, {[]any{command.Field("x")}}, {mpreg.Kwargs{"arg": command}}} {
 			if _, err := client.Call(t.Context(), "echo", args...); !errors.Is(err, mpreg.InvalidArgument) {
 				t.Errorf("%s, %T: %v", c.Name(), args[0], err)

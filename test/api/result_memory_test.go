@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // keepsInput breaks the contract of its interfaces, as some application types do.
@@ -18,7 +19,7 @@ func (k *keepsInput) UnmarshalCBOR(data []byte) error { k.data = data; return ni
 
 // TestResultsOutliveLaterCalls checks that a client reuses the memory of a response only if no result refers to it.
 func TestResultsOutliveLaterCalls(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	text := strings.Repeat("a", 100)
 	type parts struct {
 		Text  string
@@ -28,7 +29,7 @@ func TestResultsOutliveLaterCalls(t *testing.T) {
 	want := parts{text, []byte(text), map[string]any{text: []any{text}}}
 	for name, c := range codecs {
 		t.Run(name, func(t *testing.T) {
-			client := testkit.Connect(t, s.URL(), mpreg.WithCodec(c))
+			client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c))
 			echoed[string](t, client, strings.Repeat("b", 800)) // leaves memory for the next response
 			copied := echoed[parts](t, client, want)
 			blob := echoed[[]byte](t, client, []byte(text))

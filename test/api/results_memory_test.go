@@ -6,13 +6,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestResultsOfManyCommands: commands that run at the same time don't share memory for their results.
 func TestResultsOfManyCommands(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("repeat", func(text string) string { return strings.Repeat(text, 1000) }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for range 50 {
 		r := mpreg.NewRequest()
 		var all []*mpreg.Command

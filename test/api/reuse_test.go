@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestStoredValuesAreStable checks that later requests do not overwrite a Value that a function
@@ -31,7 +32,7 @@ func TestStoredValuesAreStable(t *testing.T) {
 	bare := func(doc string) any { return doc }
 	keyword := func(doc string) any { return mpreg.Kwargs{"doc": doc} }
 	object := func(doc string) any { return map[string]string{"doc": doc} }
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 
 	for _, row := range []struct {
 		name string
@@ -52,7 +53,7 @@ func TestStoredValuesAreStable(t *testing.T) {
 		s.MustRegister(row.name, row.fn)
 		for _, enc := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 			t.Run(row.name+"/"+enc.Name(), func(t *testing.T) {
-				c := testkit.Connect(t, s.URL(), mpreg.WithCodec(enc))
+				c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(enc))
 				var values []mpreg.Value
 				for i := range calls {
 					_, err := c.Call(t.Context(), row.name, row.arg(fmt.Sprintf("document %02d", i)))
@@ -73,12 +74,12 @@ func TestStoredValuesAreStable(t *testing.T) {
 // TestCancelDuringNestedWorkerCall cancels a worker's call just as its nested call returns. The
 // cancellation must not reach the request that reuses the nested call's memory.
 func TestCancelDuringNestedWorkerCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	cancels := make(chan context.CancelFunc, 1)
 	s.MustRegister("cancel", func() { (<-cancels)() })
 	s.MustRegister("cancel with context", func(context.Context) { (<-cancels)() })
 	s.MustRegister("double", func(n int) int { return 2 * n })
-	other := testkit.Connect(t, s.URL())
+	other := nodetest.Connect(t, s.URL())
 
 	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"report"}`)
 	next := func(role string) (u string) {
@@ -97,7 +98,7 @@ func TestCancelDuringNestedWorkerCall(t *testing.T) {
 		report := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(ctx, "report") })
 		worker.Send(fmt.Sprintf(`{"role":"rpc","u":"n%d","on_behalf_of":%q,"cmds":[{"name":"a","fun":%q}]}`,
 			i, next("internal-rpc"), []string{"cancel", "cancel with context"}[i%2]))
-		if e := testkit.AsError(t, testkit.Within(t, "the canceled call", report).Err); e.Code != mpreg.Canceled {
+		if e := nodetest.AsError(t, testkit.Within(t, "the canceled call", report).Err); e.Code != mpreg.Canceled {
 			t.Fatalf("canceled call %d: %v", i, e)
 		}
 		if got, err := mpreg.Call[int](t.Context(), other, "double", i); err != nil || got != 2*i {
@@ -123,12 +124,12 @@ func (z *zeroCopy) UnmarshalJSON(data []byte) error {
 func TestDecodersMayKeepMemory(t *testing.T) {
 	const calls = 40
 	stored := make(chan zeroCopy, 2*calls)
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("store", func(z zeroCopy) mpreg.Value {
 		stored <- z
 		return codec.Raw(codec.JSON{}, z.input)
 	})
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for i := range calls {
 		z, err := mpreg.Call[zeroCopy](t.Context(), c, "store", i)
 		testkit.Must(t, err)
@@ -181,7 +182,7 @@ func TestKeptContextsAreStable(t *testing.T) {
 		})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{}, row.option)
+			s := nodetest.Serve(t, mpreg.Config{}, row.option)
 			busy := make(chan struct{})
 			s.MustRegister("keep", keep)
 			s.MustRegister("panic", func(...int) { panic("bug") })
@@ -189,7 +190,7 @@ func TestKeptContextsAreStable(t *testing.T) {
 			if row.setup != nil {
 				row.setup(s)
 			}
-			c := testkit.Connect(t, s.URL())
+			c := nodetest.Connect(t, s.URL())
 			blocked := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "busy") })
 			<-busy
 			var contexts []context.Context
@@ -214,13 +215,13 @@ func TestKeptContextsAreStable(t *testing.T) {
 func TestInterceptorCallsNextLate(t *testing.T) {
 	const calls = 20
 	refreshes := make(chan func() (mpreg.Value, error), calls)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			refreshes <- func() (mpreg.Value, error) { return next(context.WithoutCancel(ctx), inv) }
 			return mpreg.Value{}, nil
 		}
 	}))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for i := range calls {
 		_, err := c.Call(t.Context(), "echo", i)
 		testkit.Must(t, err)
@@ -239,7 +240,7 @@ func TestAbandonedLocalCallKeepsRequest(t *testing.T) {
 	started := make(chan struct{})
 	proceed := make(chan struct{})
 	seen := make(chan string, calls)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
 		return func(_ context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			started <- struct{}{}
 			<-proceed
@@ -269,9 +270,9 @@ func TestAbandonedLocalCallKeepsRequest(t *testing.T) {
 
 // TestBuffersFitEverySize makes calls whose messages and results are around the sizes up to which a node reuses memory.
 func TestBuffersFitEverySize(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("upper", func(_ context.Context, text string) string { return strings.ToUpper(text) })
-	c := testkit.Connect(t, s.URL()).With(mpreg.Timeout(time.Hour))
+	c := nodetest.Connect(t, s.URL()).With(mpreg.Timeout(time.Hour))
 	var callers sync.WaitGroup
 	for _, letter := range []string{"a", "b", "c", "d"} {
 		callers.Go(func() {

@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // Types of TestSchemasMatchBehavior.
@@ -69,7 +70,7 @@ func same[T any](x T) T { return x }
 // TestSchemasMatchBehavior: a function takes the arguments that the schema of its parameter
 // allows, and refuses the others. Its result is as the schema of the result says.
 func TestSchemasMatchBehavior(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for name, row := range map[string]struct {
 		fn        any
 		good, bad []string

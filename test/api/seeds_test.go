@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -39,7 +40,7 @@ func TestPeersFromAFunction(t *testing.T) {
 		if n := len(c.Node(0).Server().Members()); n != 2 {
 			t.Errorf("%d nodes", n)
 		}
-		if seeds := testkit.Status(t, c.Node(1).Server()).Seeds; len(seeds) != 2 || seeds[0].URL != "ws://node-0" || seeds[0].Node == "" || seeds[1].Error == "" {
+		if seeds := nodetest.Status(t, c.Node(1).Server()).Seeds; len(seeds) != 2 || seeds[0].URL != "ws://node-0" || seeds[0].Node == "" || seeds[1].Error == "" {
 			t.Errorf("the status says %+v", seeds)
 		}
 		if n := calls.Load(); n < 10 || n > 15 {

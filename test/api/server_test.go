@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestReadyReportsCause: Ready says why the node will not serve.
@@ -19,7 +20,7 @@ func TestReadyReportsCause(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
 	defer func() { _ = taken.Close() }()
-	s := testkit.NewServer(t, mpreg.Config{Port: taken.Addr().(*net.TCPAddr).Port})
+	s := nodetest.NewServer(t, mpreg.Config{Port: taken.Addr().(*net.TCPAddr).Port})
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(t.Context()) }()
 	if err := s.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "cannot listen on "+taken.Addr().String()) {
@@ -51,8 +52,8 @@ func TestServerOptionsRejected(t *testing.T) {
 
 // TestReadyAfterStop: a node that has stopped is not ready.
 func TestReadyAfterStop(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
-	testkit.Must(t, testkit.Run(t, s)())
+	s := nodetest.NewServer(t, mpreg.Config{})
+	testkit.Must(t, nodetest.Run(t, s)())
 	for range 50 {
 		if err := s.Ready(t.Context()); err == nil {
 			t.Fatal("ready")
@@ -72,7 +73,7 @@ func TestDefaultBeforeServe(t *testing.T) {
 
 // TestMounted: a node can be a path of an application's HTTP server.
 func TestMounted(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://example.test/mpreg"))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://example.test/mpreg"))
 	mux := http.NewServeMux()
 	mux.Handle("/mpreg", s)
 	mux.HandleFunc("/health", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "fine") })
@@ -80,15 +81,15 @@ func TestMounted(t *testing.T) {
 	defer web.Close()
 	url := "ws" + strings.TrimPrefix(web.URL, "http") + "/mpreg"
 
-	early := testkit.Connect(t, url)
+	early := nodetest.Connect(t, url)
 	if _, err := early.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), "503") {
 		t.Errorf("before Serve: %v", err)
 	}
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	if s.URL() != "ws://example.test/mpreg" {
 		t.Errorf("URL: %s", s.URL())
 	}
-	if got, err := mpreg.Call[int](t.Context(), testkit.Connect(t, url), "echo", 7); err != nil || got != 7 {
+	if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, url), "echo", 7); err != nil || got != 7 {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for path, want := range map[string]int{"/mpreg": http.StatusUpgradeRequired, "/health": http.StatusOK} {
@@ -115,8 +116,8 @@ func TestMounted(t *testing.T) {
 // TestMountedWithCA: a node that is mounted needs no certificate, but may dial peers that have one.
 func TestMountedWithCA(t *testing.T) {
 	cert, trusts := certificate(t)
-	peer := testkit.Serve(t, mpreg.Config{}, mpreg.WithTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: trusts}))
-	s := testkit.NewServer(t, mpreg.Config{Peers: []string{peer.URL()}}, mpreg.WithMount("ws://example.test/mpreg"), mpreg.WithTLS(&tls.Config{RootCAs: trusts}))
-	testkit.Run(t, s)
-	testkit.Acquainted(t, peer, s)
+	peer := nodetest.Serve(t, mpreg.Config{}, mpreg.WithTLS(&tls.Config{Certificates: []tls.Certificate{cert}, RootCAs: trusts}))
+	s := nodetest.NewServer(t, mpreg.Config{Peers: []string{peer.URL()}}, mpreg.WithMount("ws://example.test/mpreg"), mpreg.WithTLS(&tls.Config{RootCAs: trusts}))
+	nodetest.Run(t, s)
+	nodetest.Acquainted(t, peer, s)
 }

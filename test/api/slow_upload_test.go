@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // bottleneck is a slow network with a queue in each direction.
@@ -69,11 +70,11 @@ func (b *bottleneck) carry(to, from net.Conn) {
 
 // serve starts the node of a host, with functions for large values.
 func (b *bottleneck) serve(t *testing.T, host string, cfg mpreg.Config, opts ...mpreg.ServerOption) *mpreg.Server {
-	s := testkit.NewServer(t, cfg, append(opts, mpreg.WithListener(b.network[host]))...)
+	s := nodetest.NewServer(t, cfg, append(opts, mpreg.WithListener(b.network[host]))...)
 	s.MustRegister(host+".size", func(value []byte) int { return len(value) })
 	s.MustRegister(host+".make", func(size int) []byte { return make([]byte, size) })
 	s.MustRegister(host+".count", func(r io.Reader) (int64, error) { return io.Copy(io.Discard, r) })
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	return s
 }
 
@@ -102,7 +103,7 @@ func TestSlowTransferIsNotSilence(t *testing.T) {
 					options = append(options, mpreg.WithTLS(&tls.Config{InsecureSkipVerify: true}))
 				}
 				b.serve(t, "a", mpreg.Config{}, nodeOptions...)
-				client := testkit.Connect(t, url, options...).With(mpreg.Timeout(time.Hour))
+				client := nodetest.Connect(t, url, options...).With(mpreg.Timeout(time.Hour))
 				value := make([]byte, 45*test.rate)
 				for function, arg := range map[string]any{"a.size": value, "a.count": mpreg.Input(bytes.NewReader(value)), "a.make": len(value)} {
 					if _, err := client.Call(t.Context(), function, arg); err != nil {
@@ -123,7 +124,7 @@ func TestFreezeDuringSlowUpload(t *testing.T) {
 		b := &bottleneck{network: testkit.NewNetwork("a"), rate: 20_000, queue: 32}
 		dialer := b.dialer(t)
 		b.serve(t, "a", mpreg.Config{})
-		client := testkit.Connect(t, "ws://a", dialer, mpreg.WithCodec(codec.CBOR{})).With(mpreg.Timeout(time.Minute))
+		client := nodetest.Connect(t, "ws://a", dialer, mpreg.WithCodec(codec.CBOR{})).With(mpreg.Timeout(time.Minute))
 		ended := make(chan error)
 		go func() {
 			_, err := client.Call(t.Context(), "a.size", make([]byte, 2<<20))
@@ -150,7 +151,7 @@ func TestSaturatedLinkBetweenNodes(t *testing.T) {
 				dialer := b.dialer(t)
 				far := b.serve(t, "b", mpreg.Config{}, dialer)
 				near := b.serve(t, "a", mpreg.Config{Peers: []string{"ws://b"}}, dialer)
-				testkit.Acquainted(t, near, far)
+				nodetest.Acquainted(t, near, far)
 				ctx, stop := context.WithCancel(t.Context())
 				var watchers sync.WaitGroup
 				for _, s := range []*mpreg.Server{near, far} {

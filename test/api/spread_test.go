@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -38,7 +39,7 @@ func TestClientsOfALostNodeSpreadOut(t *testing.T) {
 					opts := append([]mpreg.ClientOption{mpreg.WithDialer(c.Dial), mpreg.WithLogger(slog.New(slog.DiscardHandler))}, source.opts...)
 					clients := make([]*mpreg.Client, 50) // leave a node out once in 200 million runs
 					for i := range clients {
-						clients[i] = testkit.Connect(t, source.urls, opts...)
+						clients[i] = nodetest.Connect(t, source.urls, opts...)
 					}
 					if got := clientsPerNode(t, clients, c.Nodes()); got[0] != len(clients) {
 						t.Fatalf("first connections: %v, want all to node-0", got)

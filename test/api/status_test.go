@@ -10,11 +10,12 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestStatus: a program gets the same from its node as a caller of mpreg.status.
 func TestStatus(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "a", ClusterID: "c"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "a", ClusterID: "c"})
 	s.MustRegister("f", func() {}, "gpu")
 	asked, err := mpreg.Call[mpreg.Status](t.Context(), s.Client(), "mpreg.status")
 	testkit.Must(t, err)
@@ -45,8 +46,8 @@ func TestStatus(t *testing.T) {
 // TestStatusNextAttempt checks that mpreg.status says when a peer that is down is tried again,
 // and nothing of that for a peer that is known.
 func TestStatusNextAttempt(t *testing.T) {
-	up := testkit.Serve(t, mpreg.Config{})
-	s := testkit.Serve(t, mpreg.Config{Peers: []string{testkit.Nowhere, up.URL()}})
+	up := nodetest.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{Peers: []string{testkit.Nowhere, up.URL()}})
 	testkit.Eventually(t, "the peer that is down is to be tried again, and the other is not", func() bool {
 		status, err := mpreg.Call[mpreg.Status](t.Context(), s.Client(), "mpreg.status")
 		testkit.Must(t, err)
@@ -61,10 +62,10 @@ func TestStatusNextAttempt(t *testing.T) {
 // TestStatusLinks checks that the status tells the links of a node apart, and counts their
 // bytes.
 func TestStatusLinks(t *testing.T) {
-	nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
+	nodes := nodetest.Trio(t, func(int, *mpreg.Server) {})
 	s := nodes[0]
-	before := testkit.Status(t, s)
-	fine(t, testkit.Connect(t, s.URL()))
+	before := nodetest.Status(t, s)
+	fine(t, nodetest.Connect(t, s.URL()))
 	text := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"dig"}`)
 	if got := text.Results(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`)); got != `{"a":1}` {
@@ -72,7 +73,7 @@ func TestStatusLinks(t *testing.T) {
 	}
 	var after mpreg.Status
 	testkit.Eventually(t, "the node has one link to each of the others", func() bool { // two nodes may have dialed each other
-		after = testkit.Status(t, s)
+		after = nodetest.Status(t, s)
 		return after.LinkKinds == mpreg.LinkCounts{Clients: 1, JSONClients: 1, Workers: 1, Nodes: 2}
 	})
 	for name, grew := range map[string]int64{
@@ -89,7 +90,7 @@ func TestStatusLinks(t *testing.T) {
 
 // TestStatusQueued checks that the status counts the calls that wait for their turn.
 func TestStatusQueued(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	open := make(chan struct{})
 	testkit.Must(t, s.Register("one", mpreg.Func(func() { <-open }, mpreg.MaxConcurrent(1))))
 	var calls []<-chan testkit.Outcome[mpreg.Value]
@@ -111,7 +112,7 @@ func TestStatusQueued(t *testing.T) {
 // TestStatusRetries checks that the status counts attempts at other nodes, and what they
 // leave of the budget.
 func TestStatusRetries(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		if i > 0 {
 			testkit.Must(t, s.Register("f", func() {}))
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // count returns a stream of the numbers below n.
@@ -36,15 +37,15 @@ func TestStream(t *testing.T) {
 	if testing.Short() {
 		n = 5_000
 	}
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("count", count))
-	near := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
-	testkit.Acquainted(t, near, s)
+	near := nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
+	nodetest.Acquainted(t, near, s)
 	for _, row := range []struct {
 		name   string
 		client *mpreg.Client
 	}{
-		{"link", testkit.Connect(t, s.URL())}, {"node", s.Client()}, {"relay", testkit.Connect(t, near.URL())}, {"other node", near.Client()},
+		{"link", nodetest.Connect(t, s.URL())}, {"node", s.Client()}, {"relay", nodetest.Connect(t, near.URL())}, {"other node", near.Client()},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			want := 0
@@ -63,15 +64,15 @@ func TestStream(t *testing.T) {
 
 // TestStreamErrors checks that a stream yields one error if it cannot start or cannot decode an item.
 func TestStreamErrors(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("words", func() iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) { _ = yield("1", nil) && yield("two", nil) }
 	}))
 	testkit.Must(t, s.Register("one", func() int { return 7 }))
-	for name, c := range map[string]*mpreg.Client{"link": testkit.Connect(t, s.URL()), "node": s.Client()} {
+	for name, c := range map[string]*mpreg.Client{"link": nodetest.Connect(t, s.URL()), "node": s.Client()} {
 		t.Run(name, func(t *testing.T) {
 			for n, err := range mpreg.Stream[int](t.Context(), c, "words") {
-				if !errors.Is(err, mpreg.InvalidArgument) || n != 0 || testkit.AsError(t, err).Executed != mpreg.ExecutedYes {
+				if !errors.Is(err, mpreg.InvalidArgument) || n != 0 || nodetest.AsError(t, err).Executed != mpreg.ExecutedYes {
 					t.Errorf("an item that does not fit: %v, %v", n, err)
 				}
 			}
@@ -100,7 +101,7 @@ func TestAbandonedStreamStopsItsFunction(t *testing.T) {
 		t.Run(through, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := testkit.NewNetwork("a", "b")
-				s := testkit.Serve(t, mpreg.Config{Name: "a"}, mpreg.WithListener(m["a"]), mpreg.WithDialer(m.Dial))
+				s := nodetest.Serve(t, mpreg.Config{Name: "a"}, mpreg.WithListener(m["a"]), mpreg.WithDialer(m.Dial))
 				var yielded atomic.Int64
 				stopped := make(chan error, 1)
 				testkit.Must(t, s.Register("endless", func(ctx context.Context) iter.Seq2[int, error] {
@@ -115,11 +116,11 @@ func TestAbandonedStreamStopsItsFunction(t *testing.T) {
 				c, most := s.Client(), int64(1)
 				switch through {
 				case "link":
-					c, most = testkit.Connect(t, "ws://a", mpreg.WithDialer(m.Dial)), 64
+					c, most = nodetest.Connect(t, "ws://a", mpreg.WithDialer(m.Dial)), 64
 				case "relay":
-					near := testkit.Serve(t, mpreg.Config{Name: "b", Peers: []string{"ws://a"}}, mpreg.WithListener(m["b"]), mpreg.WithDialer(m.Dial))
-					testkit.Acquainted(t, near, s)
-					c, most = testkit.Connect(t, "ws://b", mpreg.WithDialer(m.Dial)), 2*64+1
+					near := nodetest.Serve(t, mpreg.Config{Name: "b", Peers: []string{"ws://a"}}, mpreg.WithListener(m["b"]), mpreg.WithDialer(m.Dial))
+					nodetest.Acquainted(t, near, s)
+					c, most = nodetest.Connect(t, "ws://b", mpreg.WithDialer(m.Dial)), 2*64+1
 				}
 				n := 0
 				for i, err := range mpreg.Stream[int](context.Background(), c, "endless") {
@@ -172,7 +173,7 @@ func TestStreamTimeout(t *testing.T) {
 					n++
 				}
 			}
-			e := testkit.AsError(t, failure)
+			e := nodetest.AsError(t, failure)
 			if e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedYes || n != 3 {
 				t.Errorf("%s: %d items, %v", name, n, e)
 			}
@@ -186,13 +187,13 @@ func TestStreamTimeout(t *testing.T) {
 
 // TestEachRangeMakesNewCall checks that each range over a stream makes a new call.
 func TestEachRangeMakesNewCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	var calls atomic.Int64
 	testkit.Must(t, s.Register("number", func() iter.Seq2[int64, error] {
 		n := calls.Add(1)
 		return func(yield func(int64, error) bool) { yield(n, nil) }
 	}))
-	numbers := mpreg.Stream[int64](t.Context(), testkit.Connect(t, s.URL()), "number")
+	numbers := mpreg.Stream[int64](t.Context(), nodetest.Connect(t, s.URL()), "number")
 	for want := int64(1); want <= 3; want++ {
 		for got, err := range numbers {
 			if err != nil || got != want {
@@ -205,7 +206,7 @@ func TestEachRangeMakesNewCall(t *testing.T) {
 // TestInterceptedStream checks that an interceptor runs around a stream as a whole. It
 // can prevent the call, but can't repeat it after an item has come.
 func TestInterceptedStream(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("count", count))
 	var log []string
 	again := false
@@ -220,7 +221,7 @@ func TestInterceptedStream(t *testing.T) {
 			return v, err
 		}
 	}
-	c := testkit.Connect(t, s.URL(), mpreg.WithInterceptors(watch))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithInterceptors(watch))
 	for n, err := range mpreg.Stream[int](t.Context(), c, "count", 2) {
 		testkit.Must(t, err)
 		log = append(log, fmt.Sprint(n))
@@ -247,10 +248,10 @@ func TestInterceptedStream(t *testing.T) {
 
 // TestBindStream checks that a bound stream can be ranged over like a local one.
 func TestBindStream(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("count", count))
 	var numbers func(context.Context, int) iter.Seq2[int, error]
-	testkit.Must(t, mpreg.Bind(testkit.Connect(t, s.URL()), "count", &numbers))
+	testkit.Must(t, mpreg.Bind(nodetest.Connect(t, s.URL()), "count", &numbers))
 	want := 0
 	for n, err := range numbers(t.Context(), 1000) {
 		if err != nil || n != want {
@@ -281,12 +282,12 @@ func TestBindStream(t *testing.T) {
 // TestOnEvent checks that the events of a graph come in an order that its references
 // allow, and name the nodes on which the commands ran.
 func TestOnEvent(t *testing.T) {
-	far := testkit.Serve(t, mpreg.Config{Name: "far"})
+	far := nodetest.Serve(t, mpreg.Config{Name: "far"})
 	testkit.Must(t, far.Register("double", func(n int) int { return 2 * n }))
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}})
+	near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}})
 	testkit.Must(t, near.Register("fail", func(int) error { return errors.New("boom") }))
-	testkit.Acquainted(t, near, far)
-	for name, c := range map[string]*mpreg.Client{"link": testkit.Connect(t, near.URL()), "node": near.Client()} {
+	nodetest.Acquainted(t, near, far)
+	for name, c := range map[string]*mpreg.Client{"link": nodetest.Connect(t, near.URL()), "node": near.Client()} {
 		t.Run(name, func(t *testing.T) {
 			var events []mpreg.Event
 			r := mpreg.NewRequest()

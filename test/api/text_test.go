@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -18,7 +18,7 @@ func TestRequestTextMustBeUTF8(t *testing.T) {
 	ctx := t.Context()
 	rejected := func(err error, what string) {
 		t.Helper()
-		e := testkit.AsError(t, err)
+		e := nodetest.AsError(t, err)
 		if e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo || !strings.HasPrefix(e.Message, what) || !strings.Contains(e.Message, "not valid UTF-8") {
 			t.Errorf("%s: got %v", what, err)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // certificate returns a self-signed certificate for 127.0.0.1, and a pool that trusts
@@ -50,11 +51,11 @@ func TestTLS(t *testing.T) {
 	cert, trusts := certificate(t)
 	_, trustsOthers := certificate(t)
 	log := new(testkit.Journal)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()), mpreg.WithTLS(&tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"}}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()), mpreg.WithTLS(&tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{"h2", "http/1.1"}}))
 	if !strings.HasPrefix(s.URL(), "wss://127.0.0.1:") {
 		t.Fatalf("URL: %s", s.URL())
 	}
-	c := testkit.Connect(t, s.URL(), mpreg.WithTLS(&tls.Config{RootCAs: trusts, NextProtos: []string{"h2"}}))
+	c := nodetest.Connect(t, s.URL(), mpreg.WithTLS(&tls.Config{RootCAs: trusts, NextProtos: []string{"h2"}}))
 	if got, err := mpreg.Call[string](t.Context(), c, "echo", "sealed"); err != nil || got != "sealed" {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -68,7 +69,7 @@ func TestTLS(t *testing.T) {
 		"another name":     {s.URL(), &tls.Config{RootCAs: trusts, ServerName: "example.com"}, "example.com"},
 		"without TLS":      {strings.Replace(s.URL(), "wss", "ws", 1), nil, `HTTP 400 Bad Request: "Client sent an HTTP request to an HTTPS server."; use wss://`},
 	} {
-		_, err := testkit.Connect(t, row.url, mpreg.WithTLS(row.tls)).Call(t.Context(), "echo", 1)
+		_, err := nodetest.Connect(t, row.url, mpreg.WithTLS(row.tls)).Call(t.Context(), "echo", 1)
 		var e *mpreg.Error
 		if !errors.As(err, &e) || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo ||
 			!strings.Contains(e.Message, row.says) || !strings.Contains(e.Message, row.url) {
@@ -78,8 +79,8 @@ func TestTLS(t *testing.T) {
 	if lines := log.Take(); len(lines) > 0 {
 		t.Errorf("any client can fill the node's log with %q", lines)
 	}
-	plain := testkit.Serve(t, mpreg.Config{})
-	_, err := testkit.Connect(t, strings.Replace(plain.URL(), "ws", "wss", 1)).Call(t.Context(), "echo", 1)
+	plain := nodetest.Serve(t, mpreg.Config{})
+	_, err := nodetest.Connect(t, strings.Replace(plain.URL(), "ws", "wss", 1)).Call(t.Context(), "echo", 1)
 	if !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), "enable TLS on the node, or use ws://") {
 		t.Errorf("TLS to a node without TLS: %v", err)
 	}

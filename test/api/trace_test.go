@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // traceID is the id of a trace, and span returns the traceparent of one of its spans.
@@ -74,12 +75,12 @@ func TestTracestate(t *testing.T) {
 // TestTraceOfCallers checks that a trace gets from a Go caller to the function, whatever way it
 // takes, and that a malformed one does not.
 func TestTraceOfCallers(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		if i == 2 {
 			testkit.Must(t, s.Register("seen", seen))
 		}
 	})
-	c := testkit.Connect(t, nodes[0].URL())
+	c := nodetest.Connect(t, nodes[0].URL())
 	ctx := mpreg.ContextWithTrace(t.Context(), span(1), "a=1")
 	parsed, err := mpreg.ParseRequest([]byte(`{"u":"1","traceparent":"` + span(3) + `","cmds":[{"name":"seen","fun":"seen"}]}`))
 	testkit.Must(t, err)
@@ -131,7 +132,7 @@ func TestTraceOfInterceptors(t *testing.T) {
 			}
 		}
 	}
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		switch i {
 		case 1:
 			testkit.Must(t, s.Register("seen", seen))
@@ -150,7 +151,7 @@ func TestTraceOfInterceptors(t *testing.T) {
 			}))
 		}
 	}, mpreg.WithInterceptors(under(0x10)))
-	c := testkit.Connect(t, nodes[0].URL(), mpreg.WithInterceptors(under(1)))
+	c := nodetest.Connect(t, nodes[0].URL(), mpreg.WithInterceptors(under(1)))
 	got, err := mpreg.Call[[][]string](mpreg.ContextWithTrace(t.Context(), span(0x100), "a=1"), c, "calls")
 	testkit.Must(t, err)
 	want := [][]string{
@@ -167,7 +168,7 @@ func TestTraceOfInterceptors(t *testing.T) {
 // TestTraceOfWorkers checks that a worker gets the trace that the interceptors of its node have
 // left, and that its own calls have theirs.
 func TestTraceOfWorkers(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			return next(mpreg.ContextWithTrace(ctx, span(2), "b=2"), inv)
 		}
@@ -175,7 +176,7 @@ func TestTraceOfWorkers(t *testing.T) {
 	worker := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	asked := make(chan error, 1)
 	go func() {
-		_, err := testkit.Connect(t, s.URL()).Call(mpreg.ContextWithTrace(t.Context(), span(1)), "f")
+		_, err := nodetest.Connect(t, s.URL()).Call(mpreg.ContextWithTrace(t.Context(), span(1)), "f")
 		asked <- err
 	}()
 	call := worker.NextCall()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // spans makes a span of each step of nodes and clients, and keeps them.
@@ -92,7 +93,7 @@ func (s *spans) tree(t *testing.T) []string {
 // each other's results, of calls that a function makes, and of failures.
 func TestTracer(t *testing.T) {
 	var s spans
-	nodes := testkit.Trio(t, func(i int, n *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, n *mpreg.Server) {
 		switch i {
 		case 1:
 			testkit.Must(t, n.Register("one", func(int) int { return 1 }))
@@ -105,7 +106,7 @@ func TestTracer(t *testing.T) {
 			}))
 		}
 	}, mpreg.WithTracer(s.follow))
-	c := testkit.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow))
+	c := nodetest.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow))
 
 	_, err := c.Call(t.Context(), "one", 1)
 	testkit.Must(t, err)
@@ -146,14 +147,14 @@ func TestTracer(t *testing.T) {
 	refusing := mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
 		return func(context.Context, *mpreg.Invocation) (mpreg.Value, error) { return mpreg.Value{}, errors.New("no") }
 	})
-	if _, err = testkit.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow), refusing).Call(t.Context(), "one", 1); err == nil {
+	if _, err = nodetest.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow), refusing).Call(t.Context(), "one", 1); err == nil {
 		t.Error("no error")
 	}
 	if diff := cmp.Diff([]string{"/call one@ failed"}, s.tree(t)); diff != "" {
 		t.Errorf("an interceptor's error (-want +got):\n%s", diff)
 	}
 
-	for _, err := range testkit.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow)).Stream(t.Context(), "echo", 1) {
+	for _, err := range nodetest.Connect(t, nodes[0].URL(), mpreg.WithTracer(s.follow)).Stream(t.Context(), "echo", 1) {
 		testkit.Must(t, err)
 		break
 	}
@@ -172,11 +173,11 @@ func TestTracerSteps(t *testing.T) {
 		}
 		return s.follow(ctx, step)
 	})
-	far := testkit.Serve(t, mpreg.Config{Name: "far"})
+	far := nodetest.Serve(t, mpreg.Config{Name: "far"})
 	testkit.Must(t, far.Register("f", seen))
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, opt)
-	testkit.Acquainted(t, near, far)
-	got, err := mpreg.Call[[]string](t.Context(), testkit.Connect(t, near.URL(), opt), "f")
+	near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, opt)
+	nodetest.Acquainted(t, near, far)
+	got, err := mpreg.Call[[]string](t.Context(), nodetest.Connect(t, near.URL(), opt), "f")
 	testkit.Must(t, err)
 	if got[0] != span(2) {
 		t.Errorf("the function has the parent %q", got)
@@ -185,7 +186,7 @@ func TestTracerSteps(t *testing.T) {
 		t.Errorf("the client calls %q", url)
 	}
 	s.tree(t)
-	_, err = mpreg.Call[[]string](t.Context(), testkit.Connect(t, near.URL()+","+testkit.Nowhere, opt), "f")
+	_, err = mpreg.Call[[]string](t.Context(), nodetest.Connect(t, near.URL()+","+testkit.Nowhere, opt), "f")
 	testkit.Must(t, err)
 	for i, want := range []mpreg.Step{
 		{Kind: mpreg.StepCall, Command: "f", Function: "f"},

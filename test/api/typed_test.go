@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func funcAndTyped[A, R any](fn func(A) R) []*mpreg.Function {
@@ -23,8 +24,8 @@ func TestTyped(t *testing.T) {
 		N int `json:"n" validate:"gt=0"`
 	}
 	once := func(n int) iter.Seq2[int, error] { return func(yield func(int, error) bool) { yield(n, nil) } }
-	s := testkit.Serve(t, mpreg.Config{})
-	client := testkit.Connect(t, s.URL())
+	s := nodetest.Serve(t, mpreg.Config{})
+	client := nodetest.Connect(t, s.URL())
 	for name, row := range map[string]struct {
 		functions []*mpreg.Function
 		args      []any

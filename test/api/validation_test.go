@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // Types of TestValidation.
@@ -30,7 +31,7 @@ type (
 // TestValidation: validate tags hold wherever the structs stand in an argument. An error
 // names the fields that break a rule by the names that the caller knows, and nothing runs.
 func TestValidation(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	for name, fn := range map[string]any{
 		"struct":   func(item) int { return 1 },
 		"pointer":  func(*item) int { return 1 },

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -53,7 +54,7 @@ func TestValidateOption(t *testing.T) {
 		testkit.Must(t, err)
 		if _, err = client.Call(ctx, "create", args...); row.want == "" {
 			testkit.Must(t, err)
-		} else if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, row.want) {
+		} else if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, row.want) {
 			t.Errorf("got %v, want %q", err, row.want)
 		}
 	}
@@ -68,7 +69,7 @@ func TestValidateOption(t *testing.T) {
 
 func TestValidatorSeesNull(t *testing.T) {
 	type options struct{ Limit int }
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	isNil, reject := func(o *options) bool { return o == nil }, mpreg.Validate(func(any) error { return errors.New("rejected") })
 	s.MustRegister("lenient", mpreg.Func(isNil, mpreg.Validate(validator.New().Struct)))
 	s.MustRegister("strict", mpreg.Func(isNil, reject))

@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // hop checks that a value arrives at the next node and comes back, alone and as the result of
@@ -63,8 +64,8 @@ func TestValuesOverTwoHops(t *testing.T) {
 		Ratio  float32
 		Any    any
 	}
-	far := testkit.Serve(t, mpreg.Config{Name: "far"}, mpreg.WithCodec(codec.CBOR{}))
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
+	far := nodetest.Serve(t, mpreg.Config{Name: "far"}, mpreg.WithCodec(codec.CBOR{}))
+	near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
 	link := &url.URL{Scheme: "ws", User: url.UserPassword("me", "secret"), Host: "h"}
 	hops := map[string]hop{
 		"a struct": hopOf(t, far, entry{
@@ -79,7 +80,7 @@ func TestValuesOverTwoHops(t *testing.T) {
 		"bytes":       hopOf(t, far, [][]byte{{}, nil, {0xff}}),
 		"floats":      hopOf(t, far, [][2]float64{{0.1, -1e300}, {1, 9007199254740993}}),
 	}
-	testkit.Acquainted(t, far, near)
+	nodetest.Acquainted(t, far, near)
 	for way, c := range bothWays(t, near) {
 		for name, check := range hops {
 			t.Run(way+"/"+name, func(t *testing.T) { check(t, c) })

@@ -20,6 +20,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // Types of the tests in this file.
@@ -76,7 +77,7 @@ func (k writtenKey) MarshalText() ([]byte, error) { return fmt.Append(nil, k.n),
 // TestArguments: an argument arrives as it was sent, or the call is refused with what came
 // and what fits. It does not matter in which codec it comes.
 func TestArguments(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	for name, fn := range map[string]any{
 		"int":      func(n int) int { return n },
 		"two":      func(a, b int) []int { return []int{a, b} },
@@ -193,7 +194,7 @@ func listed(t *testing.T, list string) []mpreg.Value {
 // TestCustomMarshalers: values that write and read themselves arrive as they were, wherever they
 // stand, and an error within a result arrives as its text.
 func TestCustomMarshalers(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	a := members{[]string{"a"}}
 	checks := map[string]func(*testing.T, *mpreg.Client){
 		"value":    mirror(t, s, a),
@@ -230,7 +231,7 @@ func TestLongNumbers(t *testing.T) {
 		Price price
 		Photo []byte
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	checks := map[string]func(*testing.T, *mpreg.Client){
 		"price":     mirror(t, s, price(long)),
 		"number":    mirror(t, s, json.Number(long)),
@@ -263,7 +264,7 @@ func TestLongNumbers(t *testing.T) {
 func TestLostArguments(t *testing.T) {
 	count := new(struct{ Count atomic.Int64 })
 	count.Count.Store(1)
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for way, c := range bothWays(t, s) {
 		for want, arg := range map[string]any{
 			"has no encodable fields and would arrive empty":                            unseen{1, 2},
@@ -301,7 +302,7 @@ func TestLocksAndLoggersAreNotSent(t *testing.T) {
 		Cache unseen
 		Inner struct{ lock sync.RWMutex }
 	}
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("n", func(j *job) int { return j.N }))
 	j := &job{N: 1, Log: slog.Default(), Zone: time.UTC}
 	j.Lock.Lock()
@@ -349,7 +350,7 @@ func TestUncallable(t *testing.T) {
 // TestResultsFit: a result that does not fit is an error, not another value. A function
 // without a result returns null, which leaves any variable as it is.
 func TestResultsFit(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(codec.CBOR{}))
 	testkit.Must(t, s.Register("three", func() []int { return []int{1, 2, 3} }))
 	testkit.Must(t, s.Register("gap", func() []*int { return make([]*int, 1) }))
 	testkit.Must(t, s.Register("nothing", func() {}))
@@ -385,7 +386,7 @@ func TestResultsFit(t *testing.T) {
 
 // TestNegativeTimeout: a negative Timeout has passed before the call, and 0 is none.
 func TestNegativeTimeout(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for way, c := range bothWays(t, s) {
 		_, err := c.With(mpreg.Timeout(-time.Second)).Call(t.Context(), "echo", 1)
 		if e := new(mpreg.Error); !errors.As(err, &e) || e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedNo {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -57,13 +58,13 @@ func TestWatch(t *testing.T) {
 // TestWatchEnds checks that watching ends with its context, with the loop, and with the
 // node.
 func TestWatchEnds(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for e := range s.Watch(ctx) {
 		t.Errorf("got %v", e)
 	}
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -81,7 +82,7 @@ func TestWatchEnds(t *testing.T) {
 // TestWatchOfNodeThatCannotListen checks that watching also ends if the node fails to
 // start.
 func TestWatchOfNodeThatCannotListen(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{Host: "256.0.0.1"})
+	s := nodetest.NewServer(t, mpreg.Config{Host: "256.0.0.1"})
 	ended := testkit.Later(func() (struct{}, error) {
 		for range s.Watch(context.Background()) {
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // inputOffers are a worker's functions with a schema and a signature, with only a schema, and with neither.
@@ -70,8 +71,8 @@ func TestHTTPInputToWorker(t *testing.T) {
 
 func TestLongListIsFedToWorker(t *testing.T) {
 	const count = 4
-	s := testkit.Serve(t, mpreg.Config{KeepBytes: 1 << 10, MaxMessageBytes: 64 << 10})
-	other := testkit.Serve(t, mpreg.Config{KeepBytes: 1 << 10, MaxMessageBytes: 64 << 10, Peers: []string{s.URL()}})
+	s := nodetest.Serve(t, mpreg.Config{KeepBytes: 1 << 10, MaxMessageBytes: 64 << 10})
+	other := nodetest.Serve(t, mpreg.Config{KeepBytes: 1 << 10, MaxMessageBytes: 64 << 10, Peers: []string{s.URL()}})
 	other.MustRegister("list", func() []int { return make([]int, count) })
 	other.MustRegister("part", func(int) string { return strings.Repeat("x", 40_000) })
 	w := testkit.RegisterWorker(t, other.URL(), inputOffers)

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const (
@@ -64,10 +65,10 @@ func newSoak(t *testing.T, seed uint64) *runningSoak {
 	s.clients = append(s.clients, &caller{http: byHTTP})
 	r := rand.New(rand.NewPCG(seed, 5))
 	for i := range soakNodes {
-		s.each = append(s.each, testkit.Connect(t, s.nodes.url(i), mpreg.WithoutDiscovery()))
+		s.each = append(s.each, nodetest.Connect(t, s.nodes.url(i), mpreg.WithoutDiscovery()))
 		byHTTP.urls = append(byHTTP.urls, "http"+strings.TrimPrefix(s.nodes.url(i), "ws"))
 		urls := s.nodes.url(r.Perm(soakNodes)[:1+i]...)
-		s.clients = append(s.clients, &caller{client: testkit.Connect(t, urls)}, &caller{client: testkit.Connect(t, urls, mpreg.WithCodec(codec.CBOR{}))})
+		s.clients = append(s.clients, &caller{client: nodetest.Connect(t, urls)}, &caller{client: nodetest.Connect(t, urls, mpreg.WithCodec(codec.CBOR{}))})
 	}
 	return s
 }

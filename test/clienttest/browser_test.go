@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // page calls a function, and tells the server that it came from what became of that.
@@ -49,7 +50,7 @@ func TestPage(t *testing.T) {
 			cfg, err := mpreg.ConfigFromEnv()
 			testkit.Must(t, err)
 			cfg.Host, cfg.Port = "127.0.0.1", 0
-			s := testkit.Serve(t, cfg)
+			s := nodetest.Serve(t, cfg)
 			testkit.Must(t, s.Register("add", func(a, b int) int { return a + b }))
 			pages.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, page, s.URL()) })
 			visit(t, program, server.URL)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const outcome = `call 3
@@ -39,7 +40,7 @@ func TestCluster(t *testing.T) {
 			return mpreg.Identity{Name: c.Token, Node: c.Token == "node", Worker: c.Token == "worker"}, nil
 		})
 		start := func(name string, cfg mpreg.Config) (*mpreg.Server, func() error) {
-			s := testkit.NewServer(t, cfg, known, mpreg.WithToken("node"))
+			s := nodetest.NewServer(t, cfg, known, mpreg.WithToken("node"))
 			for fun, fn := range map[string]any{
 				"add": func(a, b int) int { return a + b },
 				"grow": func(start float64, by struct {
@@ -64,11 +65,11 @@ func TestCluster(t *testing.T) {
 				testkit.Must(t, s.Register(fun, fn))
 			}
 			testkit.Must(t, s.Register("where", func() string { return name }, name))
-			return s, testkit.Run(t, s)
+			return s, nodetest.Run(t, s)
 		}
 		b, _ := start("b", mpreg.Config{Name: "b"})
 		a, stop := start("a", mpreg.Config{Name: "a", Peers: []string{b.URL()}})
-		testkit.Acquainted(t, a, b)
+		nodetest.Acquainted(t, a, b)
 		stopped := make(chan error, 1)
 		go func() {
 			<-restart

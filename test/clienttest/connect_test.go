@@ -10,13 +10,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestPrivateCA checks the documented ways to trust a cluster's CA, and the hints that lead to them.
 func TestPrivateCA(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
-	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
+	s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
 	plain := strings.Replace(s.URL(), "wss", "ws", 1)
 	eachLanguage(t, func(t *testing.T, l language) {
 		for _, row := range []struct {
@@ -82,7 +83,7 @@ func TestPythonWorkerRetries(t *testing.T) {
 		t.Fatalf("got %q", line)
 	}
 	failAttempt()
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
 	if line := next(); line != "mpreg: connected and registered\n" {
 		t.Fatalf("got %q", line)
 	}
@@ -96,7 +97,7 @@ func TestPythonWorkerRetries(t *testing.T) {
 
 // TestPythonWorkerGivesUp checks that a worker exits if retrying cannot help.
 func TestPythonWorkerGivesUp(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
 	for want, env := range map[string][]string{
 		"invalid URL; expected ws://host:port":                    {"MPREG_URL=" + strings.TrimPrefix(s.URL(), "ws://")},
 		"cannot register functions: authentication required":      {"MPREG_URL=" + s.URL()},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // bundleResult is what the application of bundle.mjs reports, once for each of its two clients.
@@ -32,7 +33,7 @@ func TestJavaScriptBundles(t *testing.T) {
 	}
 
 	t.Run("node", func(t *testing.T) {
-		s := testkit.Serve(t, mpreg.Config{})
+		s := nodetest.Serve(t, mpreg.Config{})
 		// Without flags, Node.js 20 has to find ws at run time.
 		plain := testkit.Interpreter{Args: node.Args[:1], Env: []string{"MPREG_URL=" + s.URL(), "NODE_PATH=" + modules}}
 		for _, bundle := range []string{"esbuild-node.cjs", "webpack-node.cjs", "vite-node.js"} {
@@ -63,7 +64,7 @@ func runBundlesInBrowser(t *testing.T, dir, modules string) {
 	pages := http.NewServeMux()
 	server := httptest.NewServer(pages)
 	defer server.Close()
-	s := testkit.Serve(t, mpreg.Config{AllowedOrigins: []string{server.URL}})
+	s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: []string{server.URL}})
 	pages.Handle("GET /", http.FileServer(http.Dir(dir)))
 	pages.Handle("GET /node_modules/", http.StripPrefix("/node_modules", http.FileServer(http.Dir(modules))))
 	pages.HandleFunc("POST /outcome", func(_ http.ResponseWriter, r *http.Request) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // eachWebSocket runs test in parallel with the built-in WebSocket of Node.js and with the ws package.
@@ -66,7 +67,7 @@ func TestJavaScriptLive(t *testing.T) {
 		token := filepath.Join(dir, "cluster.token")
 		testkit.Must(t, os.WriteFile(token, []byte("secret\n"), 0o600))
 		cert, key := ca.Issue("node")
-		s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File, TokenFile: token})
+		s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File, TokenFile: token})
 		s.MustRegister("bytes", func() []byte { return []byte("hi") })
 		s.MustRegister("show", func(b []byte, at time.Time, x []float32, m map[string]int, set []string, id int64, zero uint, large int64) string {
 			return fmt.Sprintf("%x %d %v %v %v %d %d %d", b, at.Unix(), x, m, set, id, zero, large)

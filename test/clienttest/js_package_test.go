@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func readText(t *testing.T, elem ...string) string {
@@ -56,7 +57,7 @@ func TestJavaScriptInstall(t *testing.T) {
 				t.Error("the package contains the whole repository")
 			}
 			const script = `import { Cluster } from "mpreg"; const c = new Cluster(); console.log(await c.call("echo", 7)); c.close();`
-			s := testkit.Serve(t, mpreg.Config{})
+			s := nodetest.Serve(t, mpreg.Config{})
 			if got := runIn(t, project, node.With("MPREG_URL="+s.URL()), "--input-type=module", "-e", script); got != "7\n" {
 				t.Errorf("got %q", got)
 			}

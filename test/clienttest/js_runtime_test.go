@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // uploadBytes is more than the first window of a worker's input, and no multiple of the size of an item.
@@ -22,7 +23,7 @@ const uploadBytes = 1<<20 + 300_001
 // serveChecksums starts the node that clients/js/test/runtime.mjs needs.
 func serveChecksums(t *testing.T, cfg mpreg.Config) *mpreg.Server {
 	t.Helper()
-	s := testkit.Serve(t, cfg)
+	s := nodetest.Serve(t, cfg)
 	s.MustRegister("sha256", func(body io.Reader) (string, error) {
 		hash := sha256.New()
 		_, err := io.Copy(hash, body)

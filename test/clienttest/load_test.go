@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestRollingRestart replaces every node and every worker while calls run. No call may fail.
@@ -34,7 +35,7 @@ func TestRollingRestart(t *testing.T) {
 		for i := range nodes {
 			startNode(i)
 		}
-		testkit.Acquainted(t, nodes...)
+		nodetest.Acquainted(t, nodes...)
 		workers := []*program{l.start("worker", urls...), l.start("worker", urls[1], urls[2], urls[0])}
 		caller := l.start(l.caller, urls...)
 
@@ -45,7 +46,7 @@ func TestRollingRestart(t *testing.T) {
 			startNode(i)
 			for _, other := range nodes {
 				testkit.Eventually(t, "the new node has joined", func() bool {
-					return testkit.StateAt(other, nodes[i].ID()) == mpreg.MemberAlive
+					return nodetest.StateAt(other, nodes[i].ID()) == mpreg.MemberAlive
 				})
 			}
 		}
@@ -69,7 +70,7 @@ func TestConnectionResets(t *testing.T) {
 	eachLoad(t, func(t *testing.T, l *load) {
 		a, _ := l.startNode(mpreg.Config{})
 		b, _ := l.startNode(mpreg.Config{Peers: []string{a.URL()}})
-		testkit.Acquainted(t, a, b)
+		nodetest.Acquainted(t, a, b)
 		toCaller, toWorker := testkit.NewProxy(t, a.URL()), testkit.NewProxy(t, b.URL())
 		worker, caller := l.start("worker", toWorker.URL), l.start(l.caller, toCaller.URL)
 		for i := range resets {
@@ -129,13 +130,13 @@ func eachLoad(t *testing.T, test func(*testing.T, *load)) {
 }
 
 func (l *load) startNode(cfg mpreg.Config) (_ *mpreg.Server, stop func() error) {
-	s := testkit.NewServer(l.t, cfg)
+	s := nodetest.NewServer(l.t, cfg)
 	testkit.Must(l.t, s.Register("on_node", func(id string) string {
 		l.record(id + " ran")
 		<-time.After(5 * time.Millisecond) // keeps calls in flight
 		return id
 	}))
-	return s, testkit.Run(l.t, s)
+	return s, nodetest.Run(l.t, s)
 }
 
 // record takes a line of a script: an ID, and "ran" or the outcome of the call.

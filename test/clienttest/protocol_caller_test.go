@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // eachPythonSocket runs test with two websocket implementations that frame messages differently: the
@@ -62,7 +63,7 @@ var protocolChecks = strings.Fields(`a_call a_chain keywords nested_names dotted
 
 func TestProtocolCaller(t *testing.T) {
 	eachPythonSocket(t, func(t *testing.T, python testkit.Interpreter) {
-		s := testkit.Serve(t, mpreg.Config{Name: "python-test"})
+		s := nodetest.Serve(t, mpreg.Config{Name: "python-test"})
 		testkit.Must(t, registerProtocolFunctions(s))
 		passed := strings.Fields(python.Run(t, "testdata/protocol/caller.py", s.URL()))
 		if !slices.Equal(passed, protocolChecks) {

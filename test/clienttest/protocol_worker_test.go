@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // protocolWorker is a running protocol/worker.py.
@@ -60,9 +61,9 @@ func (w *protocolWorker) awaitLine(want string) {
 // TestProtocolWorker checks that a Go program calls the functions of a Python program like any others.
 func TestProtocolWorker(t *testing.T) {
 	eachPythonSocket(t, func(t *testing.T, python testkit.Interpreter) {
-		s := testkit.Serve(t, mpreg.Config{Name: "python-test"})
+		s := nodetest.Serve(t, mpreg.Config{Name: "python-test"})
 		w := startProtocolWorker(t, python, s.URL())
-		c := testkit.Connect(t, s.URL())
+		c := nodetest.Connect(t, s.URL())
 		py := c.With(mpreg.At("py"), mpreg.Timeout(time.Minute))
 		checkWorkerCalls(t, c, py)
 		checkWorkerErrors(t, py)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // checkPythonCaller runs a scenario of python_caller.py with the oldest and the current packages.
@@ -32,7 +33,7 @@ func TestPythonMutualTLS(t *testing.T) {
 	cert, key := ca.Issue("node")
 	tokens := filepath.Join(t.TempDir(), "cluster.token")
 	testkit.Must(t, os.WriteFile(tokens, []byte("secret\n"), 0o600))
-	s := testkit.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File, TokenFile: tokens})
+	s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File, TokenFile: tokens})
 	cert, key = ca.Issue("app")
 	checkPythonCaller(t, "secured", "True\n1012 no\n", "MPREG_URL="+s.URL(), "MPREG_TOKEN_FILE="+tokens,
 		"MPREG_TLS_CA="+ca.File, "MPREG_TLS_CERT="+cert, "MPREG_TLS_KEY="+key)
@@ -40,7 +41,7 @@ func TestPythonMutualTLS(t *testing.T) {
 
 // TestPythonFanOut checks that a node accepts the command options of the blocking client.
 func TestPythonFanOut(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("search", func(ctx context.Context) (string, error) {
 		if shard := mpreg.InfoFromContext(ctx).Shard; shard != "shard=1" {
 			return shard, nil
@@ -55,7 +56,7 @@ func TestPythonFanOut(t *testing.T) {
 // TestPythonCanceledUpload checks that a node rejects the truncated message of a canceled upload, which the
 // client counts as not executed, and keeps the connection.
 func TestPythonCanceledUpload(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	var stored atomic.Int32
 	s.MustRegister("store", func(mpreg.Value) int32 { return stored.Add(1) })
 	checkPythonCaller(t, "canceled_upload", "kept\nkept\n", "MPREG_URL="+s.URL())

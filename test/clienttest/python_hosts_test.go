@@ -19,6 +19,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestPythonUnderGunicorn checks that the greenlets of one gevent worker have calls in flight together, whether the
@@ -72,7 +73,7 @@ func checkCutOffUpload(t *testing.T, url string) {
 // serveForGunicorn starts a node with the functions that python_gunicorn_app.py calls.
 func serveForGunicorn(t *testing.T, requests int32) *mpreg.Server {
 	t.Helper()
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "app"}, "secret")))
 	var arrived atomic.Int32
 	complete := make(chan struct{})
 	s.MustRegister("meet", func(ctx context.Context) bool {
@@ -139,7 +140,7 @@ func postText(ctx context.Context, url, text string) (string, error) {
 // TestPythonInJupyter redefines a function in a real kernel, before and while a worker serves it.
 func TestPythonInJupyter(t *testing.T) {
 	python, home := testkit.CurrentPython(t, "ipykernel"), t.TempDir()
-	python = python.With("MPREG_URL="+testkit.Serve(t, mpreg.Config{}).URL(), "IPYTHONDIR="+home, "JUPYTER_DATA_DIR="+home)
+	python = python.With("MPREG_URL="+nodetest.Serve(t, mpreg.Config{}).URL(), "IPYTHONDIR="+home, "JUPYTER_DATA_DIR="+home)
 	if got, want := python.Run(t, "testdata/python_notebook.py"), "second\nthird\nfourth\nleft\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestPythonUploadsBytes sends bytes through a relay to a worker, which also passes them on to nested calls.
 func TestPythonUploadsBytes(t *testing.T) {
 	upload := func(t *testing.T, python testkit.Interpreter, host string) {
 		t.Helper()
-		nodes := testkit.Trio(t, func(_ int, s *mpreg.Server) {
+		nodes := nodetest.Trio(t, func(_ int, s *mpreg.Server) {
 			s.MustRegister("go-digest", func(body io.Reader) (string, error) {
 				checksum := sha256.New()
 				_, err := io.Copy(checksum, body)

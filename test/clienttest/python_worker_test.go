@@ -20,6 +20,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const pythonWorkerScript = "testdata/python_worker_functions.py"
@@ -69,10 +70,10 @@ func TestPythonWorkerValuesAndErrors(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
 		python.RequireModules(t, "numpy", "cbor2")
 		const limit = 1 << 20
-		s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: limit})
+		s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: limit})
 		startPythonWorker(t, python, "thread", s.URL())
 		upload := map[string]any{"data": []byte("hi"), "taken": time.Unix(7, 0)}
-		for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
+		for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL(), mpreg.WithCodec(codec.CBOR{}))} {
 			wantPythonWorkerResult(t, c, `"b'hi' 7.0 float32 [[1.0, 4.0]]"`, "inspect", upload, [][]float64{{0.5, 2}})
 			wantPythonWorkerResult(t, c, `{"data":"AP8=","matrix":[[1,0],[0,1]]}`, "produce")
 		}
@@ -88,7 +89,7 @@ func TestPythonWorkerValuesAndErrors(t *testing.T) {
 			{"text", []any{5 * limit}, mpreg.ResourceExhausted, mpreg.ExecutedYes},
 		} {
 			_, err := s.Client().Call(t.Context(), c.function, c.args...)
-			if e := testkit.AsError(t, err); e.Code != c.code || e.Executed != c.executed {
+			if e := nodetest.AsError(t, err); e.Code != c.code || e.Executed != c.executed {
 				t.Errorf("%s%v: got %v, want code %d and executed %v", c.function, c.args, e, c.code, c.executed)
 			}
 		}
@@ -105,7 +106,7 @@ func TestPythonWorkerValuesAndErrors(t *testing.T) {
 func TestPythonWorkerValuesArriveIntact(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
 		python.RequireModules(t, "numpy", "cbor2")
-		if got := python.Run(t, "testdata/python_worker_values.py", testkit.Serve(t, mpreg.Config{}).URL()); got != "15 values\n" {
+		if got := python.Run(t, "testdata/python_worker_values.py", nodetest.Serve(t, mpreg.Config{}).URL()); got != "15 values\n" {
 			t.Error(got)
 		}
 	})
@@ -122,7 +123,7 @@ mpreg.serve()`
 		for i := range count {
 			parameters = append(parameters, fmt.Sprintf("parameter%d=0", i))
 		}
-		s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 8 << 10})
+		s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 8 << 10})
 		cmd := testkit.Python(t).With("MPREG_URL="+s.URL()).Command(t.Context(), "-c", fmt.Sprintf(script, strings.Join(parameters, ",")))
 		cmd.Stderr = t.Output()
 		testkit.Must(t, cmd.Start())
@@ -134,10 +135,10 @@ mpreg.serve()`
 // TestPythonWorkerMultiprocessing uses a supervised worker, because that also has a thread that reads its input.
 func TestPythonWorkerMultiprocessing(t *testing.T) {
 	forEachWorkerPython(t, func(t *testing.T, python testkit.Interpreter) {
-		s := testkit.NewServer(t, mpreg.Config{})
+		s := nodetest.NewServer(t, mpreg.Config{})
 		command := func() *exec.Cmd { return python.Command(context.Background(), pythonWorkerScript) }
 		testkit.Must(t, s.Supervise(1, command))
-		testkit.Run(t, s)
+		nodetest.Run(t, s)
 		pid, err := mpreg.Call[int](t.Context(), s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience)), "pid")
 		testkit.Must(t, err)
 		for _, method := range []string{"fork", "spawn", "forkserver"} {
@@ -151,7 +152,7 @@ func TestPythonWorkerMultiprocessing(t *testing.T) {
 
 func TestPythonWorkerSIGTERMLosesNoCall(t *testing.T) {
 	python := testkit.Python(t)
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	leaving := startPythonWorker(t, python, "main", s.URL())
 	staying := startPythonWorker(t, python, "main", s.URL())
 	client := s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
@@ -181,13 +182,13 @@ func TestPythonWorkerSIGTERMLosesNoCall(t *testing.T) {
 }
 
 func TestPythonWorkerMovesDuringDrain(t *testing.T) {
-	first, port := testkit.NewServer(t, mpreg.Config{}), testkit.FreePort(t)
-	stop := testkit.Run(t, first)
+	first, port := nodetest.NewServer(t, mpreg.Config{}), testkit.FreePort(t)
+	stop := nodetest.Run(t, first)
 	startPythonWorker(t, testkit.Python(t), "main", first.URL(), "ws://127.0.0.1:"+port)
 	held := holdPythonWorker(t, first)
 	// It starts only now, or the worker could choose it when the first node is slow to respond.
 	number, _ := strconv.Atoi(port)
-	second := testkit.Serve(t, mpreg.Config{Port: number})
+	second := nodetest.Serve(t, mpreg.Config{Port: number})
 	stopped := testkit.Later(func() (any, error) { return nil, stop() })
 
 	wantPythonWorkerResult(t, second.Client(), "null", "release")

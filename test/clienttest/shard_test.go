@@ -8,15 +8,16 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestShard checks that every kind of function that has several shards learns which one a
 // call is for, and has no shard outside a fan-out.
 func TestShard(t *testing.T) {
 	eachLanguage(t, func(t *testing.T, l language) {
-		s := testkit.NewServer(t, mpreg.Config{})
+		s := nodetest.NewServer(t, mpreg.Config{})
 		testkit.Must(t, s.Supervise(1, func() *exec.Cmd { return l.script("shard") }))
-		testkit.Run(t, s)
+		nodetest.Run(t, s)
 		client := s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
 		functions, none := []string{"plain", "coroutine", "generator", "async_generator"}, any("")
 		if l.name == "JavaScript" {

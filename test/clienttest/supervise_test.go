@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // worker returns the command of the script worker.
@@ -31,11 +32,11 @@ type workerPool struct {
 func supervised(t *testing.T, n int, cfg mpreg.Config, all ...language) workerPool {
 	t.Helper()
 	c := workerPool{t: t, log: &testkit.Journal{All: true}, prefix: strings.ToLower(all[0].name) + "_"}
-	c.s = testkit.NewServer(t, cfg, mpreg.WithLogger(c.log.Logger()))
+	c.s = nodetest.NewServer(t, cfg, mpreg.WithLogger(c.log.Logger()))
 	for _, l := range all {
 		testkit.Must(t, c.s.Supervise(n, l.worker, "supervised"))
 	}
-	c.stop = testkit.Run(t, c.s)
+	c.stop = nodetest.Run(t, c.s)
 	c.client = c.s.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience))
 	return c
 }
@@ -82,7 +83,7 @@ func TestSupervised(t *testing.T) {
 			t.Errorf("a stream as a list: %v", got)
 		}
 		_, err := c.s.Client().Call(t.Context(), c.prefix+"busy")
-		if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Message != "the GPU is taken" {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Message != "the GPU is taken" {
 			t.Errorf("got %v", e)
 		}
 		for _, size := range []string{"small", "large"} {
@@ -152,15 +153,15 @@ func TestWorkersKilled(t *testing.T) {
 			})
 		}
 		for range kills {
-			testkit.Eventually(t, "both work", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 2 })
+			testkit.Eventually(t, "both work", func() bool { return nodetest.Status(t, c.s).LinkKinds.Workers == 2 })
 			p, err := os.FindProcess(call[int](c, "pid"))
 			testkit.Must(t, err)
 			testkit.Must(t, p.Kill())
-			testkit.Eventually(t, "one is gone", func() bool { return testkit.Status(t, c.s).LinkKinds.Workers == 1 })
+			testkit.Eventually(t, "one is gone", func() bool { return nodetest.Status(t, c.s).LinkKinds.Workers == 1 })
 		}
 		close(over)
 		running.Wait()
-		t.Logf("%d calls, of which %d were retried", total.Load(), testkit.Status(t, c.s).Retries)
+		t.Logf("%d calls, of which %d were retried", total.Load(), nodetest.Status(t, c.s).Retries)
 	})
 }
 
@@ -193,7 +194,7 @@ func TestThreads(t *testing.T) {
 	cancel() // which ends its thread; otherwise the process could not end in peace
 	testkit.Within(t, "the canceled call", endless)
 	_, err := c.s.Client().Call(t.Context(), "javascript_prime", 1)
-	if e := testkit.AsError(t, err); e.Code != 2001 || e.Message != "1 is too small" {
+	if e := nodetest.AsError(t, err); e.Code != 2001 || e.Message != "1 is too small" {
 		t.Errorf("got %v", e)
 	}
 	testkit.Must(t, c.stop())

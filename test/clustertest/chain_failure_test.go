@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -68,14 +69,14 @@ func denyByHeader() mpregtest.Option {
 func (c *chainRig) wantSameError(r *mpreg.Request, runs string) *mpreg.Error {
 	c.t.Helper()
 	_, err := c.client.Do(c.t.Context(), r)
-	chained := testkit.AsError(c.t, err)
+	chained := nodetest.AsError(c.t, err)
 	c.wantRuns(runs, 1)
 	c.disableChains()
 	_, err = c.client.Do(c.t.Context(), r)
 	describe := func(e *mpreg.Error) []any {
 		return []any{e.Code, e.Message, e.Command, e.Function, e.Node, e.Executed, maps.Clone(e.Details)}
 	}
-	if diff := cmp.Diff(describe(testkit.AsError(c.t, err)), describe(chained)); diff != "" {
+	if diff := cmp.Diff(describe(nodetest.AsError(c.t, err)), describe(chained)); diff != "" {
 		c.t.Errorf("the error differs (-separate +chained):\n%s", diff)
 	}
 	return chained
@@ -154,7 +155,7 @@ func TestChainFailureIsNotDenied(t *testing.T) {
 		events := c.record(0)
 		_, err := c.run(ctx)
 		for _, err := range []error{err, events()[1].Err} {
-			if testkit.AsError(t, err).Executed == mpreg.ExecutedNo {
+			if nodetest.AsError(t, err).Executed == mpreg.ExecutedNo {
 				t.Errorf("reported as not executed: %v", err)
 			}
 		}
@@ -163,7 +164,7 @@ func TestChainFailureIsNotDenied(t *testing.T) {
 
 func wantChainError(t *testing.T, err error, code mpreg.Code) {
 	t.Helper()
-	e := testkit.AsError(t, err)
+	e := nodetest.AsError(t, err)
 	if e.Code != code || e.Executed != mpreg.ExecutedMaybe || fmt.Sprint(e.Details["chain"]) != "[a b c]" {
 		t.Errorf("got %v, executed %v, details %v; want %v, maybe, and the chain", e, e.Executed, e.Details, code)
 	}
@@ -198,7 +199,7 @@ func TestChainLost(t *testing.T) {
 				c.provide(2, "a", nil, mpreg.Idempotent())
 				c.provide(2, others, nil)
 			}, mpreg.Idempotent())
-			if e := testkit.AsError(t, got.Err); e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
+			if e := nodetest.AsError(t, got.Err); e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
 				t.Errorf("got %v for command %q, executed %v", e, e.Command, e.Executed)
 			}
 			c.wantRuns("a@1 b@1 a@2", 1)
@@ -217,7 +218,7 @@ func TestChainLostWhileWaitingForRoute(t *testing.T) {
 		done := c.start(t.Context())
 		c.provide(2, "a", func(_ context.Context, s string) (string, error) { testkit.Pass(20 * time.Second); return s, nil }, mpreg.Idempotent())
 		c.Node(1).Kill()
-		if e := testkit.AsError(t, (<-done).Err); e.Code != mpreg.NotFound || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, (<-done).Err); e.Code != mpreg.NotFound || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %v", e)
 		}
 	})
@@ -235,7 +236,7 @@ func TestChainStops(t *testing.T) {
 	wantStopped := func(c *chainRig) {
 		c.t.Helper()
 		c.wantRuns("a@1 b@1", 1)
-		if n := testkit.Status(c.t, c.Node(1).Server()).InFlight; n > 1 { // the status call counts
+		if n := nodetest.Status(c.t, c.Node(1).Server()).InFlight; n > 1 { // the status call counts
 			c.t.Errorf("%d requests are in flight", n)
 		}
 	}
@@ -273,7 +274,7 @@ func TestChainStops(t *testing.T) {
 		c.Node(0).Server().MustRegister("fail", func() error { testkit.Pass(time.Second); return errors.New("boom") })
 		r, _ := abc()
 		r.Add("fail")
-		if _, err := c.client.Do(t.Context(), r); testkit.AsError(t, err).Function != "fail" {
+		if _, err := c.client.Do(t.Context(), r); nodetest.AsError(t, err).Function != "fail" {
 			t.Errorf("got %v", err)
 		}
 		wantStopped(c)

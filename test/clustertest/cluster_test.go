@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -22,12 +23,12 @@ func onRemoteNodes(name string, fn any, opts ...mpreg.FuncOption) mpregtest.Opti
 }
 
 func TestThreeNodes(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
-		testkit.Whereabouts(t, s, fmt.Sprintf("only-%d", i))
-		testkit.Whereabouts(t, s, "rows", fmt.Sprintf("dataset-%d", i))
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
+		nodetest.Whereabouts(t, s, fmt.Sprintf("only-%d", i))
+		nodetest.Whereabouts(t, s, "rows", fmt.Sprintf("dataset-%d", i))
 		testkit.Must(t, s.Register("double", func(n int) int { return 2 * n }, fmt.Sprintf("dataset-%d", i)))
 	})
-	c := testkit.Connect(t, nodes[0].URL())
+	c := nodetest.Connect(t, nodes[0].URL())
 	ctx := t.Context()
 	for i := range nodes {
 		want := fmt.Sprintf("node-%d", i)
@@ -56,7 +57,7 @@ func TestThreeNodes(t *testing.T) {
 		t.Errorf("a loc that no node has: %v", err)
 	}
 
-	testkit.Whereabouts(t, nodes[2], "late")
+	nodetest.Whereabouts(t, nodes[2], "late")
 	for _, s := range nodes {
 		testkit.Eventually(t, "late is known by "+s.Name(), func() bool {
 			got, err := mpreg.Call[string](ctx, s.Client(), "late")
@@ -75,7 +76,7 @@ func TestThreeNodes(t *testing.T) {
 // TestDescribeAcrossNodes: all offers of a function are described once,
 // whichever nodes have them.
 func TestDescribeAcrossNodes(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) {
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) {
 		testkit.Must(t, s.Register("f", func(int) int { return i }))
 		switch i {
 		case 1:
@@ -86,7 +87,7 @@ func TestDescribeAcrossNodes(t *testing.T) {
 	})
 	for _, s := range nodes {
 		for name, want := range map[string]string{"f": "[](int) int [x](string) string ", "g": "[y](bool) "} {
-			list, err := mpreg.Call[[]mpreg.Description](t.Context(), testkit.Connect(t, s.URL()), "mpreg.describe", name)
+			list, err := mpreg.Call[[]mpreg.Description](t.Context(), nodetest.Connect(t, s.URL()), "mpreg.describe", name)
 			testkit.Must(t, err)
 			got := ""
 			for _, d := range list {

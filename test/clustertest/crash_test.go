@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -29,7 +30,7 @@ func (f *fragileWorkers) wantBlamed(err error) {
 	if n := f.crashes.Load(); n != 2 {
 		f.t.Errorf("%d workers crashed; the call returned %v", n, err)
 	}
-	e := testkit.AsError(f.t, err)
+	e := nodetest.AsError(f.t, err)
 	if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || e.Function != "f" ||
 		fmt.Sprint(e.Details["crashed_workers"]) != "2" || !strings.Contains(e.Message, "likely cause") {
 		f.t.Errorf("got %v %v", e, e.Details)

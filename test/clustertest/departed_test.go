@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -64,7 +65,7 @@ func TestDepartedReaders(t *testing.T) {
 					_, _, err := p.ReadMessage()
 					testkit.Must(t, err)
 					testkit.Must(t, p.UnderlyingConn().Close())
-					e := testkit.AsError(t, (<-failed).Err) // it is unavailable if the end of the link is seen first
+					e := nodetest.AsError(t, (<-failed).Err) // it is unavailable if the end of the link is seen first
 					if e.Code != mpreg.Canceled && e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedYes {
 						t.Fatalf("got %v, want that its caller is gone, and that it was executed", e)
 					}
@@ -105,7 +106,7 @@ func TestDepartedRelay(t *testing.T) {
 			t.Errorf("%d streams run, want 1", n)
 		}
 		c.Node(1).Kill()
-		if err := <-ended; !errors.Is(err, mpreg.Unavailable) || testkit.AsError(t, err).Executed == mpreg.ExecutedNo {
+		if err := <-ended; !errors.Is(err, mpreg.Unavailable) || nodetest.AsError(t, err).Executed == mpreg.ExecutedNo {
 			t.Errorf("got %v, want unavailable, and not that it was not executed", err)
 		}
 		synctest.Wait()
@@ -168,7 +169,7 @@ func testDepartedCoordinator(t *testing.T, offset time.Duration) {
 		}
 	}
 	if got.Err != nil {
-		if e := testkit.AsError(t, got.Err); e.Executed == mpreg.ExecutedNo && e.Command == "" && ran > 0 {
+		if e := nodetest.AsError(t, got.Err); e.Executed == mpreg.ExecutedNo && e.Command == "" && ran > 0 {
 			t.Errorf("%d commands ran, and the caller was told: %v", ran, e)
 		}
 	} else if n, err := mpreg.Get[int](got.Value, three); err != nil || n != 1<<17 || ran != 3 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -154,14 +155,14 @@ func TestAnonymousStaysAnonymous(t *testing.T) {
 		}
 		return mpreg.Identity{}, errors.New("no")
 	}
-	b := testkit.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithAuthenticator(auth))
+	b := nodetest.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithAuthenticator(auth))
 	testkit.Must(t, b.Register("whoami", func(ctx context.Context) mpreg.Identity { return mpreg.InfoFromContext(ctx).Identity }))
-	a := testkit.Serve(t, mpreg.Config{Name: "a", Peers: []string{b.URL()}}, mpreg.WithToken("node"))
-	testkit.Acquainted(t, a, b)
-	if _, err := testkit.Connect(t, b.URL()).Call(t.Context(), "whoami"); !errors.Is(err, mpreg.Unauthenticated) {
+	a := nodetest.Serve(t, mpreg.Config{Name: "a", Peers: []string{b.URL()}}, mpreg.WithToken("node"))
+	nodetest.Acquainted(t, a, b)
+	if _, err := nodetest.Connect(t, b.URL()).Call(t.Context(), "whoami"); !errors.Is(err, mpreg.Unauthenticated) {
 		t.Errorf("anonymous at b: %v", err)
 	}
-	for who, c := range map[string]*mpreg.Client{"an anonymous client of a": testkit.Connect(t, a.URL()), "a itself": a.Client()} {
+	for who, c := range map[string]*mpreg.Client{"an anonymous client of a": nodetest.Connect(t, a.URL()), "a itself": a.Client()} {
 		got, err := mpreg.Call[mpreg.Identity](t.Context(), c, "whoami")
 		testkit.Must(t, err)
 		if got.Name != "" || len(got.Claims) > 0 || got.Node {

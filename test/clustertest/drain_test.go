@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -120,7 +121,7 @@ func TestWaitingDoesNotHoldUpADrain(t *testing.T) {
 				testkit.Pass(time.Second)
 				if len(nodes) == 1 {
 					got := <-done
-					if e := testkit.AsError(t, got.Err); !errors.Is(e, mpreg.Unavailable) && !errors.Is(e, mpreg.DeadlineExceeded) || e.Executed != mpreg.ExecutedNo {
+					if e := nodetest.AsError(t, got.Err); !errors.Is(e, mpreg.Unavailable) && !errors.Is(e, mpreg.DeadlineExceeded) || e.Executed != mpreg.ExecutedNo {
 						t.Errorf("got %v, want that it was not executed", e)
 					}
 					return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -29,7 +30,7 @@ func TestKilledNodeIsOutOfTheRoutes(t *testing.T) {
 		}
 		c.Node(2).Kill()
 		synctest.Wait() // no time passes: the node may be known to be dead by now, or calls get no answer
-		if _, err := there.Call(t.Context(), "rows"); !errors.Is(err, mpreg.Unavailable) && !errors.Is(err, mpreg.NotFound) || testkit.AsError(t, err).Executed != mpreg.ExecutedNo {
+		if _, err := there.Call(t.Context(), "rows"); !errors.Is(err, mpreg.Unavailable) && !errors.Is(err, mpreg.NotFound) || nodetest.AsError(t, err).Executed != mpreg.ExecutedNo {
 			t.Errorf("a killed node's data: %v", err)
 		}
 		testkit.Pass(200 * time.Millisecond)
@@ -75,7 +76,7 @@ func TestCoordinatorKilled(t *testing.T) {
 				c.Node(0).Kill()
 				got := <-call
 				if !idempotent {
-					e := testkit.AsError(t, got.Err)
+					e := nodetest.AsError(t, got.Err)
 					if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || e.Details["attempts"] != nil || runs.Load() != 1 {
 						t.Errorf("got %#v after %d runs", e, runs.Load())
 					}

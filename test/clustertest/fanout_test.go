@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -86,7 +87,7 @@ func TestAtEachWithoutShard(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("search", "go").AtEach(locs...)
 			_, err := c.Client().Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Code != mpreg.NotFound && (len(locs) > 0 || e.Code != mpreg.InvalidArgument) {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound && (len(locs) > 0 || e.Code != mpreg.InvalidArgument) {
 				t.Errorf("%v: %v", locs, err)
 			}
 		}

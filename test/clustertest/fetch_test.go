@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -98,7 +99,7 @@ func TestFetchedBytesAreBounded(t *testing.T) {
 			got := <-one
 			if got.Err == nil {
 				ran++
-			} else if e := testkit.AsError(t, got.Err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+			} else if e := nodetest.AsError(t, got.Err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
 				t.Errorf("one too many: %v", e)
 			}
 		}
@@ -148,7 +149,7 @@ func TestFetchOfTooMuch(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("use", r.Add("make")).Named("u")
 			_, err := c.Node(0).Server().Client().Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Command != "u" || e.Executed != mpreg.ExecutedNo || makes.Load() != 1 {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Command != "u" || e.Executed != mpreg.ExecutedNo || makes.Load() != 1 {
 				t.Errorf("idempotent: %t; made %d times: %v", opts != nil, makes.Load(), e)
 			}
 			testkit.Pass(time.Second)

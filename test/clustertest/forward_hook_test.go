@@ -19,6 +19,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -187,7 +188,7 @@ func TestHookCallsGoexit(t *testing.T) {
 			testkit.Pass(time.Second)
 			c.call(t)
 		}
-		if testkit.Pass(time.Second); testkit.Status(t, c.Node(0).Server()).InFlight > 1 { // the status call counts
+		if testkit.Pass(time.Second); nodetest.Status(t, c.Node(0).Server()).InFlight > 1 { // the status call counts
 			t.Error("a request is still in flight")
 		}
 	})
@@ -237,7 +238,7 @@ func TestRelayedCallsNeedNoGoroutines(t *testing.T) {
 			send(calls)
 			testkit.Pass(10 * time.Millisecond)
 			added := runtime.NumGoroutine() - before
-			if inFlight := testkit.Status(t, c.Node(0).Server()).InFlight; added > calls/20 || inFlight < calls {
+			if inFlight := nodetest.Status(t, c.Node(0).Server()).InFlight; added > calls/20 || inFlight < calls {
 				t.Errorf("%d calls in flight use %d goroutines", inFlight, added)
 			}
 			c.Node(1).Thaw()

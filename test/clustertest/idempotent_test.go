@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -146,7 +147,7 @@ func TestNoSecondRunWithoutIdempotent(t *testing.T) {
 				c.runs = nil
 				continue
 			}
-			e := testkit.AsError(t, err)
+			e := nodetest.AsError(t, err)
 			if len(c.runs) != 1 || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedYes ||
 				!strings.Contains(e.Message, `no remaining node provides function "f" without locs as idempotent`) {
 				t.Errorf("f ran at %v: %v", c.runs, e)

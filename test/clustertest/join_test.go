@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -84,7 +85,7 @@ func TestUnknownFunctionAtJoiningNode(t *testing.T) {
 		t.Helper()
 		start := time.Now()
 		_, err := client.Call(t.Context(), "unknown")
-		if took := time.Since(start); !errors.Is(err, want) || testkit.AsError(t, err).Executed != mpreg.ExecutedNo || took > within {
+		if took := time.Since(start); !errors.Is(err, want) || nodetest.AsError(t, err).Executed != mpreg.ExecutedNo || took > within {
 			t.Errorf("got %v after %v, want %v within %v", err, took, want, within)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -223,7 +224,7 @@ func testHolderKilled(t *testing.T, idempotent bool) {
 // holds reports whether a running node holds a result.
 func (c *largeCluster) holds(t *testing.T, i int) bool {
 	t.Helper()
-	return testkit.Status(t, c.Node(i).Server()).Leases.Count > 0
+	return nodetest.Status(t, c.Node(i).Server()).Leases.Count > 0
 }
 
 // TestLeasesAreRenewed: a request without a deadline keeps the results that it
@@ -305,7 +306,7 @@ func TestLeasesExpire(t *testing.T) {
 		})
 		<-made
 		testkit.Pass(10 * time.Millisecond) // the answer is on its way
-		if n := testkit.Status(t, c.Node(1).Server()).Leases.Count; n != 1 {
+		if n := nodetest.Status(t, c.Node(1).Server()).Leases.Count; n != 1 {
 			t.Fatalf("%d results are held, want 1", n)
 		}
 		cancel()
@@ -342,7 +343,7 @@ func TestHolderDrains(t *testing.T) {
 		use := r.Add("use", list, r.Add("train"))
 		done := testkit.Later(func() (*mpreg.Response, error) { return c.Node(0).Client().Do(t.Context(), r) })
 		testkit.Pass(2 * time.Second)
-		if n := testkit.Status(t, c.Node(1).Server()).Leases.Count; n != results {
+		if n := nodetest.Status(t, c.Node(1).Server()).Leases.Count; n != results {
 			t.Fatalf("node 1 holds %d results", n)
 		}
 		start := time.Now()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -41,7 +42,7 @@ func TestLargeCallWhileLinksSettle(t *testing.T) {
 	ly, uy := testkit.Listen(t)
 	release := make(chan struct{})
 	var dialer net.Dialer
-	x := testkit.NewServer(t, mpreg.Config{Name: "x", Peers: []string{uy}}, mpreg.WithListener(lx),
+	x := nodetest.NewServer(t, mpreg.Config{Name: "x", Peers: []string{uy}}, mpreg.WithListener(lx),
 		mpreg.WithDialer(func(ctx context.Context, n, a string) (net.Conn, error) {
 			select {
 			case <-release:
@@ -54,7 +55,7 @@ func TestLargeCallWhileLinksSettle(t *testing.T) {
 	testkit.Must(t, x.Register("length", func(s string) int { runs.Add(1); return len(s) }))
 	g := &gatedConn{most: 300_000, blocked: make(chan struct{}), gate: make(chan struct{})}
 	var gated atomic.Bool
-	y := testkit.NewServer(t, mpreg.Config{Name: "y", Peers: []string{ux}}, mpreg.WithListener(ly),
+	y := nodetest.NewServer(t, mpreg.Config{Name: "y", Peers: []string{ux}}, mpreg.WithListener(ly),
 		mpreg.WithDialer(func(ctx context.Context, n, a string) (net.Conn, error) {
 			c, err := dialer.DialContext(ctx, n, a)
 			if err != nil || !gated.CompareAndSwap(false, true) {
@@ -63,17 +64,17 @@ func TestLargeCallWhileLinksSettle(t *testing.T) {
 			g.Conn = c
 			return g, nil
 		}))
-	testkit.Run(t, x)
-	testkit.Run(t, y)
+	nodetest.Run(t, x)
+	nodetest.Run(t, y)
 	open := sync.OnceFunc(func() { close(g.gate) })
 	t.Cleanup(open) // before the nodes are stopped
-	testkit.Acquainted(t, x, y)
+	nodetest.Acquainted(t, x, y)
 	call := testkit.Later(func() (int, error) {
 		return mpreg.Call[int](context.Background(), y.Client(), "length", strings.Repeat("x", 4<<20))
 	})
 	<-g.blocked
 	close(release)
-	testkit.Eventually(t, "two links", func() bool { return testkit.Status(t, y).Links >= 2 && testkit.Status(t, x).Links >= 2 })
+	testkit.Eventually(t, "two links", func() bool { return nodetest.Status(t, y).Links >= 2 && nodetest.Status(t, x).Links >= 2 })
 	open()
 	got := testkit.Within(t, "answer", call)
 	if got.Err != nil {
@@ -86,11 +87,11 @@ func TestCallsWhileLinksSettle(t *testing.T) {
 	for range 5 {
 		lx, ux := testkit.Listen(t)
 		ly, uy := testkit.Listen(t)
-		x := testkit.NewServer(t, mpreg.Config{Name: "x", Peers: []string{uy}}, mpreg.WithListener(lx))
-		y := testkit.NewServer(t, mpreg.Config{Name: "y", Peers: []string{ux}}, mpreg.WithListener(ly))
+		x := nodetest.NewServer(t, mpreg.Config{Name: "x", Peers: []string{uy}}, mpreg.WithListener(lx))
+		y := nodetest.NewServer(t, mpreg.Config{Name: "y", Peers: []string{ux}}, mpreg.WithListener(ly))
 		testkit.Must(t, x.Register("fx", func(s string) int { return len(s) }))
 		testkit.Must(t, y.Register("fy", func(s string) int { return len(s) }))
-		sx, sy := testkit.Run(t, x), testkit.Run(t, y)
+		sx, sy := nodetest.Run(t, x), nodetest.Run(t, y)
 		var wg sync.WaitGroup
 		for i := range 8 {
 			cl, fn := x.Client(), "fy"
@@ -121,10 +122,10 @@ func TestTwoURLsOfOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("b", "a")
 		m["alias"] = m["b"]
-		b := testkit.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithListener(m["b"]))
-		a := testkit.Serve(t, mpreg.Config{Name: "a", Peers: []string{"ws://b", "ws://alias"}}, mpreg.WithListener(m["a"]), mpreg.WithDialer(m.Dial))
+		b := nodetest.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithListener(m["b"]))
+		a := nodetest.Serve(t, mpreg.Config{Name: "a", Peers: []string{"ws://b", "ws://alias"}}, mpreg.WithListener(m["a"]), mpreg.WithDialer(m.Dial))
 		testkit.Pass(time.Hour)
-		if x, y := testkit.Status(t, a).Links, testkit.Status(t, b).Links; x != 1 || y != 1 {
+		if x, y := nodetest.Status(t, a).Links, nodetest.Status(t, b).Links; x != 1 || y != 1 {
 			t.Errorf("%d and %d links", x, y)
 		}
 	})
@@ -133,17 +134,17 @@ func TestTwoURLsOfOneNode(t *testing.T) {
 // TestFlappingLink: if a link is lost again and again, the healthy node behind
 // it still gets calls. Each call is answered, over a new link if necessary.
 func TestFlappingLink(t *testing.T) {
-	nodes := testkit.Trio(t, func(i int, s *mpreg.Server) { testkit.Whereabouts(t, s, fmt.Sprint("on-", i)) })
+	nodes := nodetest.Trio(t, func(i int, s *mpreg.Server) { nodetest.Whereabouts(t, s, fmt.Sprint("on-", i)) })
 	var cut cutter
-	c := testkit.NewServer(t, mpreg.Config{Name: "node-3", Peers: []string{nodes[0].URL()}}, mpreg.WithDialer(cut.dial))
-	testkit.Run(t, c)
-	testkit.Acquainted(t, nodes[0], nodes[1], nodes[2], c)
+	c := nodetest.NewServer(t, mpreg.Config{Name: "node-3", Peers: []string{nodes[0].URL()}}, mpreg.WithDialer(cut.dial))
+	nodetest.Run(t, c)
+	nodetest.Acquainted(t, nodes[0], nodes[1], nodes[2], c)
 	for range 20 {
 		cut.all()
 		for i, s := range nodes {
 			got, err := mpreg.Call[string](t.Context(), c.Client(), fmt.Sprint("on-", i))
 			switch {
-			case err != nil && testkit.AsError(t, err).Code != mpreg.Unavailable: // the call may have been under way
+			case err != nil && nodetest.AsError(t, err).Code != mpreg.Unavailable: // the call may have been under way
 				t.Errorf("%v", err)
 			case err == nil && got != s.Name():
 				t.Errorf("ran on %s", got)
@@ -215,7 +216,7 @@ func TestNoNodeRejectsItself(t *testing.T) {
 		var log testkit.Journal
 		s, err := mpreg.NewServer(mpreg.Config{Peers: peers}, mpreg.WithLogger(log.Logger()))
 		testkit.Must(t, err)
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		testkit.Must(t, stop())
 		for _, line := range log.Final(t) {
 			if strings.Contains(line, "is not serving") {

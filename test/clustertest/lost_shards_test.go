@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -76,7 +77,7 @@ func TestStoppedShardIsReported(t *testing.T) {
 		stopNode(t, c, 2)
 		wantMissing(t, others, "s=2 s=3", "has stopped")
 		testkit.Must(t, requireShards(t, c.Node(0), 2))
-		if e := testkit.AsError(t, requireShards(t, c.Node(0), 3)); e.Code != mpreg.Unavailable || !strings.Contains(e.Message, "s=2") {
+		if e := nodetest.AsError(t, requireShards(t, c.Node(0), 3)); e.Code != mpreg.Unavailable || !strings.Contains(e.Message, "s=2") {
 			t.Errorf("with too few shards: %v", e)
 		}
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -91,7 +92,7 @@ func TestMapFailure(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("count", r.Add("echo", row.list).Each())
 			_, err := c.Node(0).Client().Do(t.Context(), r)
-			e := testkit.AsError(t, err)
+			e := nodetest.AsError(t, err)
 			if e.Code != mpreg.InvalidArgument || e.Command != row.command || e.Executed != row.executed || calls.Load() != row.calls {
 				t.Errorf("%v: %v after %d calls", row.list, e, calls.Load())
 			}
@@ -130,7 +131,7 @@ func TestMapLimits(t *testing.T) {
 				if testkit.Must(t, err); resp.Results["merge"].String() != "100" {
 					t.Errorf("merged %v pages", resp.Results["merge"])
 				}
-			} else if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Details["limit"] != row.limit || calls.Load() > row.maxCalls {
+			} else if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Details["limit"] != row.limit || calls.Load() > row.maxCalls {
 				t.Errorf("%+v: %v after %d calls", row, e, calls.Load())
 			}
 		}
@@ -177,7 +178,7 @@ func TestMapRecomputesLostElements(t *testing.T) {
 				close(gate)
 				outcome := <-done
 				if !row.idempotent && !row.drains {
-					if e := testkit.AsError(t, outcome.Err); e.Code != mpreg.Unavailable || !strings.HasPrefix(fmt.Sprint(e.Details["lost_result"]), "page[") {
+					if e := nodetest.AsError(t, outcome.Err); e.Code != mpreg.Unavailable || !strings.HasPrefix(fmt.Sprint(e.Details["lost_result"]), "page[") {
 						t.Errorf("got %v", outcome.Err)
 					}
 					return

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -58,7 +59,7 @@ func TestOneNodeIsEnough(t *testing.T) {
 		testkit.Pass(30 * time.Second)
 		links := 0
 		for _, node := range c.Nodes() {
-			links += testkit.Status(t, node.Server()).Links
+			links += nodetest.Status(t, node.Server()).Links
 		}
 		if links > n*12 {
 			t.Errorf("%d ends of links at %d nodes: the mesh is not partial", links, n)
@@ -66,11 +67,11 @@ func TestOneNodeIsEnough(t *testing.T) {
 		for i := range n {
 			wantCall(t, c.Node(7).Server(), fmt.Sprint("on-", i), fmt.Sprint("node-", i))
 		}
-		if got := testkit.Status(t, c.Node(7).Server()).Links; got < n-1 {
+		if got := nodetest.Status(t, c.Node(7).Server()).Links; got < n-1 {
 			t.Errorf("%d links after calls of all", got)
 		}
 		testkit.Pass(3 * time.Minute)
-		if got := testkit.Status(t, c.Node(7).Server()).Links; got > 16 {
+		if got := nodetest.Status(t, c.Node(7).Server()).Links; got > 16 {
 			t.Errorf("%d links, minutes after the last call", got)
 		}
 		wantCall(t, c.Node(7).Server(), "on-30", "node-30")
@@ -86,12 +87,12 @@ func TestMemberStates(t *testing.T) {
 		s, stopped, killed := c.Node(0).Server(), c.Node(1).Server().ID(), c.Node(2).Server().ID()
 		testkit.Must(t, c.Node(1).Stop())
 		synctest.Wait()
-		if got := testkit.StateAt(s, stopped); got != mpreg.MemberLeft {
+		if got := nodetest.StateAt(s, stopped); got != mpreg.MemberLeft {
 			t.Errorf("the node that stopped is %q", got)
 		}
 		c.Node(2).Kill()
 		testkit.Pass(time.Second)
-		if got := testkit.StateAt(s, killed); got != mpreg.MemberDead {
+		if got := nodetest.StateAt(s, killed); got != mpreg.MemberDead {
 			t.Errorf("the node that was killed is %q", got)
 		}
 		c.WaitConverged()
@@ -119,7 +120,7 @@ func TestFrozenNode(t *testing.T) {
 		s, frozen := c.Node(0).Server(), c.Node(1)
 		frozen.Freeze()
 		start := time.Now()
-		for testkit.StateAt(s, frozen.Server().ID()) == mpreg.MemberAlive {
+		for nodetest.StateAt(s, frozen.Server().ID()) == mpreg.MemberAlive {
 			testkit.Pass(10 * time.Millisecond)
 		}
 		if took := time.Since(start); took > 5*time.Second {
@@ -130,7 +131,7 @@ func TestFrozenNode(t *testing.T) {
 				t.Fatalf("ran on %q, %v", got, err)
 			}
 		}
-		for testkit.StateAt(s, frozen.Server().ID()) != mpreg.MemberDead {
+		for nodetest.StateAt(s, frozen.Server().ID()) != mpreg.MemberDead {
 			testkit.Pass(10 * time.Millisecond)
 		}
 		if took := time.Since(start); took > 9*time.Second {
@@ -170,7 +171,7 @@ func TestStallLosesNoCall(t *testing.T) {
 			t.Errorf("got %+v", got)
 		}
 		c.WaitConverged()
-		if got := testkit.StateAt(s, c.Node(1).Server().ID()); got != mpreg.MemberAlive {
+		if got := nodetest.StateAt(s, c.Node(1).Server().ID()); got != mpreg.MemberAlive {
 			t.Errorf("it is %s", got)
 		}
 	})

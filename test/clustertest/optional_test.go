@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -76,7 +77,7 @@ func TestPage(t *testing.T) {
 			if !slices.Equal(events, []string{"part-4", "part-8"}) {
 				t.Errorf("events of %v", events)
 			}
-			if n := testkit.Status(t, c.Node(asked).Server()).LeftOut; n != 2 {
+			if n := nodetest.Status(t, c.Node(asked).Server()).LeftOut; n != 2 {
 				t.Errorf("%d are counted", n)
 			}
 		})
@@ -101,7 +102,7 @@ func TestUsedByOptional(t *testing.T) {
 			t.Errorf("got %s", got)
 		}
 		for _, cmd := range []*mpreg.Command{profile, scores, ads} {
-			if e := testkit.AsError(t, resp.Err(cmd)); e.Code != mpreg.Failed || (e.Executed == mpreg.ExecutedYes) != (cmd == profile) {
+			if e := nodetest.AsError(t, resp.Err(cmd)); e.Code != mpreg.Failed || (e.Executed == mpreg.ExecutedYes) != (cmd == profile) {
 				t.Errorf("%v", e)
 			}
 		}

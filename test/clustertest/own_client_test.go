@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -119,7 +120,7 @@ func TestCanceledWaitOfGraphIsPartial(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		_, err := h.Node(0).Server().Client().With(mpreg.WaitForRoute()).Do(ctx, r)
-		if e := testkit.AsError(t, err); e.Executed != mpreg.ExecutedNo || e.Details["partial"] != true {
+		if e := nodetest.AsError(t, err); e.Executed != mpreg.ExecutedNo || e.Details["partial"] != true {
 			t.Errorf("got %v with the details %v", e, e.Details)
 		}
 	})
@@ -141,7 +142,7 @@ func TestUnstartedGraphLeavesDrainingCoordinator(t *testing.T) {
 		outcome := testkit.Later(func() (*mpreg.Response, error) { return client.Do(t.Context(), r) })
 		testkit.Pass(time.Second / 2)
 		testkit.Must(t, h.Node(0).Stop())
-		e := testkit.AsError(t, (<-outcome).Err)
+		e := nodetest.AsError(t, (<-outcome).Err)
 		if e.Executed != mpreg.ExecutedNo || e.Details["partial"] != nil || e.Node != h.Node(1).Server().Name() {
 			t.Errorf("got %v with the details %v", e, e.Details)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -168,7 +169,7 @@ func TestKeyFromResult(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("where").Key(key(r))
 			_, err := c.Client().Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Executed != mpreg.ExecutedNo || e.Code != mpreg.InvalidArgument && e.Code != mpreg.InvalidRequest {
+			if e := nodetest.AsError(t, err); e.Executed != mpreg.ExecutedNo || e.Code != mpreg.InvalidArgument && e.Code != mpreg.InvalidRequest {
 				t.Errorf("%s: %v", name, err)
 			}
 		}

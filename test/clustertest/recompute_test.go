@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -22,7 +23,7 @@ const lostResultSize = 1 << 17
 func killHolder(t *testing.T, c *mpregtest.Cluster, nodes ...int) {
 	t.Helper()
 	for _, i := range nodes {
-		if testkit.Status(t, c.Node(i).Server()).Leases.Count > 0 {
+		if nodetest.Status(t, c.Node(i).Server()).Leases.Count > 0 {
 			c.Node(i).Kill()
 			return
 		}
@@ -194,10 +195,10 @@ func TestManyLostAtOnce(t *testing.T) {
 		done := testkit.Later(func() (*mpreg.Response, error) { return c.Node(0).Server().Client().Do(t.Context(), r) })
 		testkit.Pass(5 * time.Second)
 		lost := 1
-		if testkit.Status(t, c.Node(2).Server()).Leases.Count > inputs/2 {
+		if nodetest.Status(t, c.Node(2).Server()).Leases.Count > inputs/2 {
 			lost = 2
 		}
-		if n := testkit.Status(t, c.Node(lost).Server()).Leases.Count; n < 4 {
+		if n := nodetest.Status(t, c.Node(lost).Server()).Leases.Count; n < 4 {
 			t.Fatalf("only %d results will be lost", n)
 		}
 		c.Node(lost).Kill()
@@ -239,7 +240,7 @@ func TestRecomputeKeepsMaybeExecuted(t *testing.T) {
 		r := mpreg.NewRequest()
 		r.Add("use", r.Add("make")).Named("u")
 		_, err := c.Node(0).Server().Client().With(mpreg.Timeout(time.Minute)).Do(t.Context(), r)
-		if e := testkit.AsError(t, err); uses.Load() != 1 || e.Code != mpreg.PermissionDenied || e.Command != "u" || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, err); uses.Load() != 1 || e.Code != mpreg.PermissionDenied || e.Command != "u" || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("use ran %d times: %v", uses.Load(), e)
 		}
 	})
@@ -269,7 +270,7 @@ func TestRecomputeWithoutProvider(t *testing.T) {
 			r.Add("use", r.Add("kill", m), m).Named("u")
 			client := c.Node(0).Server().Client().With(mpreg.Timeout(time.Minute))
 			_, err := client.With(opts...).Do(t.Context(), r)
-			if e := testkit.AsError(t, err); makes.Load() != 1 || e.Command != "m" || e.Executed != mpreg.ExecutedYes {
+			if e := nodetest.AsError(t, err); makes.Load() != 1 || e.Command != "m" || e.Executed != mpreg.ExecutedYes {
 				t.Errorf("waits: %t; make ran %d times: %v", opts != nil, makes.Load(), e)
 			}
 		})
@@ -289,7 +290,7 @@ func TestLossIsNotForged(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("use", r.Add("make").Named("m")).Named("u")
 			_, err := c.Node(0).Server().Client().Do(t.Context(), r)
-			if e := testkit.AsError(t, err); pays.Load() != 1 || makes.Load() != 1 || e.Code != code || e.Command != "u" || e.Executed != mpreg.ExecutedYes {
+			if e := nodetest.AsError(t, err); pays.Load() != 1 || makes.Load() != 1 || e.Code != code || e.Command != "u" || e.Executed != mpreg.ExecutedYes {
 				t.Errorf("it ran %d times, and its input was made %d times: %v", pays.Load(), makes.Load(), e)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -27,18 +28,18 @@ func TestRelayedCallEnds(t *testing.T) {
 		client := c.Node(0).Client()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		e := testkit.AsError(t, failureOf(client.Call(ctx, "wait")))
+		e := nodetest.AsError(t, failureOf(client.Call(ctx, "wait")))
 		if err := <-ended; e.Code != mpreg.DeadlineExceeded || !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("after the deadline the caller got %v, the function %v", e, err)
 		}
 		ctx, cancel = context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
-		e = testkit.AsError(t, failureOf(client.Call(ctx, "wait")))
+		e = nodetest.AsError(t, failureOf(client.Call(ctx, "wait")))
 		if err := <-ended; e.Code != mpreg.Canceled || !errors.Is(err, context.Canceled) {
 			t.Errorf("after cancel the caller got %v, the function %v", e, err)
 		}
 		synctest.Wait()
-		if n := testkit.Status(t, c.Node(0).Server()).InFlight; n > 1 { // the call of mpreg.status counts
+		if n := nodetest.Status(t, c.Node(0).Server()).InFlight; n > 1 { // the call of mpreg.status counts
 			t.Errorf("%d requests run at the node between", n)
 		}
 	})
@@ -55,7 +56,7 @@ func TestRelayedCallOfFullNode(t *testing.T) {
 		call := func() (mpreg.Value, error) { return client.Call(t.Context(), "work") }
 		first, second := testkit.Later(call), testkit.Later(call)
 		synctest.Wait()
-		if e := testkit.AsError(t, failureOf(call())); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+		if e := nodetest.AsError(t, failureOf(call())); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
 			t.Errorf("a third call: %v", e)
 		}
 		close(hold)
@@ -81,12 +82,12 @@ func (g gated) Read(p []byte) (int, error) {
 // TestRelayedCallsOfSlowReader checks that responses of any size reach a caller that pauses
 // reading, without blocking other callers.
 func TestRelayedCallsOfSlowReader(t *testing.T) {
-	network := testkit.Serve(t, mpreg.Config{Name: "far"})
+	network := nodetest.Serve(t, mpreg.Config{Name: "far"})
 	testkit.Must(t, network.Register("text", func(n int) string { return strings.Repeat("x", n) }))
-	near := testkit.Serve(t, mpreg.Config{Name: "near", Peers: []string{network.URL()}, MaxQueueBytes: 128 << 10})
-	testkit.Acquainted(t, network, near)
+	near := nodetest.Serve(t, mpreg.Config{Name: "near", Peers: []string{network.URL()}, MaxQueueBytes: 128 << 10})
+	nodetest.Acquainted(t, network, near)
 	var open sync.RWMutex
-	slow := testkit.Connect(t, near.URL(), mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+	slow := nodetest.Connect(t, near.URL(), mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 		return gated{conn, &open}, err
 	}))
@@ -98,7 +99,7 @@ func TestRelayedCallsOfSlowReader(t *testing.T) {
 	for i := range calls {
 		results = append(results, testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), slow, "text", size(i)) }))
 	}
-	other := testkit.Connect(t, near.URL())
+	other := nodetest.Connect(t, near.URL())
 	for range calls {
 		if got, err := mpreg.Call[string](t.Context(), other, "text", 10); err != nil || len(got) != 10 {
 			t.Fatalf("another client: %d bytes, %v", len(got), err)
@@ -148,7 +149,7 @@ func TestRelayedCallsWithMixedOutcomes(t *testing.T) {
 		c.Node(1).Kill()
 		group.Wait()
 		synctest.Wait()
-		if n := testkit.Status(t, c.Node(0).Server()).InFlight; n > 1 {
+		if n := nodetest.Status(t, c.Node(0).Server()).InFlight; n > 1 {
 			t.Errorf("%d requests run at the node between", n)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // counting is a codec that counts how often it is used.
@@ -36,14 +37,14 @@ func (c counting) Decode(data []byte, v any) error {
 // on.
 func TestRelayOf16MiB(t *testing.T) {
 	relays, knows := newCounting(), newCounting()
-	far := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(knows))
+	far := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(knows))
 	received := make(chan [sha256.Size]byte, 2)
 	testkit.Must(t, far.Register("keep", func(v mpreg.Value) mpreg.Value {
 		received <- sha256.Sum256(v.Bytes())
 		return v
 	}))
-	near := testkit.Serve(t, mpreg.Config{Peers: []string{far.URL()}}, mpreg.WithCodec(relays))
-	testkit.Acquainted(t, near, far)
+	near := nodetest.Serve(t, mpreg.Config{Peers: []string{far.URL()}}, mpreg.WithCodec(relays))
+	nodetest.Acquainted(t, near, far)
 
 	random := rand.NewChaCha8([32]byte{1})
 	blob := make([]byte, 16<<20)
@@ -51,7 +52,7 @@ func TestRelayOf16MiB(t *testing.T) {
 	own := newCounting()
 	sent, err := codec.Encode(own, blob)
 	testkit.Must(t, err)
-	c := testkit.Connect(t, near.URL(), mpreg.WithCodec(own))
+	c := nodetest.Connect(t, near.URL(), mpreg.WithCodec(own))
 	got, err := c.Call(t.Context(), "keep", sent)
 	testkit.Must(t, err)
 	if want := sha256.Sum256(sent.Bytes()); <-received != want {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -125,7 +126,7 @@ func TestRequireShards(t *testing.T) {
 		}
 		wantIncomplete := func(err error, missing string) {
 			t.Helper()
-			e := testkit.AsError(t, err)
+			e := nodetest.AsError(t, err)
 			if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo || fmt.Sprint(e.Details["missing_shards"]) != missing {
 				t.Errorf("got %v with details %v, want missing_shards %s", e, e.Details, missing)
 			}
@@ -146,7 +147,7 @@ func TestRequireShards(t *testing.T) {
 				t.Errorf("Explain: %v, %v", places, err)
 			}
 		}
-		if e := testkit.AsError(t, run(3, false, mpreg.WaitForRoute(), mpreg.Timeout(time.Second))); e.Code != mpreg.DeadlineExceeded ||
+		if e := nodetest.AsError(t, run(3, false, mpreg.WaitForRoute(), mpreg.Timeout(time.Second))); e.Code != mpreg.DeadlineExceeded ||
 			e.Executed != mpreg.ExecutedNo {
 			t.Errorf("waiting in vain: %v", e)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -61,7 +62,7 @@ func TestSignaturesChangeNodeByNode(t *testing.T) {
 				}
 			}
 		}
-		if _, err := client.Call(t.Context(), "buy", 1); testkit.AsError(t, err).Code != mpreg.InvalidArgument {
+		if _, err := client.Call(t.Context(), "buy", 1); nodetest.AsError(t, err).Code != mpreg.InvalidArgument {
 			t.Errorf("no node takes the arguments: %v", err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -57,7 +58,7 @@ func TestRelayThroughOnlyNeighbor(t *testing.T) {
 		failed := 0
 		for i := 2; i < n; i++ {
 			for range 10 {
-				for testkit.StateAt(c.Node(i).Server(), id) != mpreg.MemberAlive {
+				for nodetest.StateAt(c.Node(i).Server(), id) != mpreg.MemberAlive {
 					testkit.Pass(100 * time.Millisecond)
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)

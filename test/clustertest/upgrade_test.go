@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -142,14 +143,14 @@ func TestBadArgumentsAreCheap(t *testing.T) {
 				}
 				u.attempts.Store(0)
 				for range 50 {
-					if err := search("Limt"); !errors.Is(err, mpreg.InvalidArgument) || testkit.AsError(t, err).Executed != mpreg.ExecutedNo {
+					if err := search("Limt"); !errors.Is(err, mpreg.InvalidArgument) || nodetest.AsError(t, err).Executed != mpreg.ExecutedNo {
 						t.Fatal(err)
 					}
 				}
 				if n := u.attempts.Load(); n != 50*versions {
 					t.Errorf("%d attempts for 50 calls", n)
 				}
-				if left := testkit.Status(t, u.Node(0).Server()).RetryBudget; left != 100 {
+				if left := nodetest.Status(t, u.Node(0).Server()).RetryBudget; left != 100 {
 					t.Errorf("%d retries are left, want 100", left)
 				}
 				if got, err := mpreg.Call[int](t.Context(), client, "search", "go"); got != 1 || err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func connectGoJSON(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, codec.JSON{}) }
@@ -58,7 +59,7 @@ func newGoClient(t *testing.T, e endpoint, c codec.Codec) *mpreg.Client {
 	if e.tls != nil {
 		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
 	}
-	return testkit.Connect(t, strings.Join(e.urls, ","), opts...)
+	return nodetest.Connect(t, strings.Join(e.urls, ","), opts...)
 }
 
 // goClient returns a client like that of the cell's caller, for what a request cannot express.

@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
@@ -112,7 +113,7 @@ func (c *cluster) awaitCatalogs() {
 	for _, n := range c.nodes {
 		servers = append(servers, n.Server)
 	}
-	testkit.Acquainted(c.owner, servers...)
+	nodetest.Acquainted(c.owner, servers...)
 }
 
 // executingNode returns the node that runs the functions, or that their worker is connected to.

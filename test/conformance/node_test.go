@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // A node is a Server on loopback TCP that a scenario can drain or crash.
@@ -22,7 +23,7 @@ type node struct {
 func newNode(t *testing.T, cfg mpreg.Config, opts []mpreg.ServerOption) *node {
 	listener, _ := testkit.Listen(t)
 	n := &node{network: &network{Listener: listener}}
-	n.Server = testkit.NewServer(t, cfg, append(opts, mpreg.WithListener(n.network), mpreg.WithDialer(n.network.dial))...)
+	n.Server = nodetest.NewServer(t, cfg, append(opts, mpreg.WithListener(n.network), mpreg.WithDialer(n.network.dial))...)
 	return n
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func executedOnce(c *cell) {
@@ -58,7 +59,7 @@ func lostExecutor(c *cell) {
 	c.wantError(got, mpreg.Unavailable, maybe)
 	c.wantDetails(got, details{"function": "block", "node": c.executingNode().Name()})
 	if crashed, ok := c.host.(*node); ok { // until then, a call may be relayed to it and be lost too
-		testkit.Eventually(c, "the crash is noticed", func() bool { return testkit.StateAt(c.entry.Server, crashed.ID()) != mpreg.MemberAlive })
+		testkit.Eventually(c, "the crash is noticed", func() bool { return nodetest.StateAt(c.entry.Server, crashed.ID()) != mpreg.MemberAlive })
 	}
 	c.wantUsable()
 	c.wantRuns(p, 1)

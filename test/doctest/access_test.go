@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestAddAccessFile follows the authorization guide, starting from the tutorial's secured cluster.
@@ -63,11 +64,11 @@ func TestNestedCallsAndAccessFile(t *testing.T) {
 		}
 		return nil
 	})
-	server := testkit.Serve(t, mpreg.Config{}, append(file.Options(testkit.Quiet), authorizer)...)
+	server := nodetest.Serve(t, mpreg.Config{}, append(file.Options(testkit.Quiet), authorizer)...)
 	testkit.Must(t, server.Register("outer", func(ctx context.Context, inner string) (mpreg.Value, error) {
 		return mpreg.FromContext(ctx).Call(ctx, inner, 1)
 	}))
-	client := testkit.Connect(t, server.URL(), mpreg.WithToken("app"))
+	client := nodetest.Connect(t, server.URL(), mpreg.WithToken("app"))
 	if _, err := client.Call(t.Context(), "outer", "echo"); err != nil {
 		t.Errorf("nested call that the access file does not list: %v", err)
 	}
@@ -78,7 +79,7 @@ func TestNestedCallsAndAccessFile(t *testing.T) {
 
 // TestHTTPHints makes common mistakes with the HTTP API, then follows each response's advice.
 func TestHTTPHints(t *testing.T) {
-	server := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "me"}, "secret")))
+	server := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "me"}, "secret")))
 	testkit.Must(t, server.Register("length", func(_ context.Context, list []int) int { return len(list) }))
 	testkit.Must(t, server.Register("negate", func(n int) int { return -n }))
 	server.Handle("/custom", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestOrigin checks that the page in the JavaScript guide can connect with the setting shown, and not without.
@@ -20,7 +21,7 @@ func TestOrigin(t *testing.T) {
 		t.Fatal("the guide names no origin, or no setting for it")
 	}
 	for _, origins := range [][]string{nil, {setting[1]}} {
-		s := testkit.Serve(t, mpreg.Config{AllowedOrigins: origins})
+		s := nodetest.Serve(t, mpreg.Config{AllowedOrigins: origins})
 		ws, answer, err := websocket.DefaultDialer.DialContext(t.Context(), s.URL(), http.Header{"Origin": {page[1]}})
 		if ws != nil {
 			testkit.Must(t, ws.Close())

@@ -18,6 +18,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const (
@@ -129,7 +130,7 @@ func runExamples(t *testing.T, guides []guide, in testkit.Interpreter) {
 			for _, e := range g.examples {
 				// A program that shows its output calls its own functions, and ends.
 				if startsWorker.MatchString(e.code) && !result.MatchString(e.code) {
-					e.startWorker(t, in, testkit.Connect(t, url))
+					e.startWorker(t, in, nodetest.Connect(t, url))
 				} else {
 					e.wantOutput(t, in)
 				}
@@ -181,9 +182,9 @@ func testSupervisedWorker(t *testing.T, python testkit.Interpreter) {
 	script := read(t, "docs/guides/workers.md").section(t, "Python").block(t, "python")
 	t.Chdir(t.TempDir())
 	testkit.Must(t, os.WriteFile("worker.py", []byte(script), 0o600))
-	server := testkit.NewServer(t, mpreg.Config{})
+	server := nodetest.NewServer(t, mpreg.Config{})
 	testkit.Must(t, superviseWorkers(server))
-	testkit.Run(t, server)
+	nodetest.Run(t, server)
 
 	client := server.Client().With(mpreg.At("gpu", "zone=a"), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 	got, err := mpreg.Call[[]float64](t.Context(), client, "predict", [][]int{{1, 2}})

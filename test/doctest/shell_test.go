@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // onFreePorts returns d with its ports replaced by free ones. It also sets MPREG_PORT and MPREG_URL, so that
@@ -147,7 +148,7 @@ func awaitNode(t *testing.T, url string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	client := testkit.Connect(t, url)
+	client := nodetest.Connect(t, url)
 	defer client.Close()
 	testkit.Must(t, client.Ready(ctx))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // startProtocolWorker runs the Python worker in docs/protocol/workers.md against the node at url
@@ -36,7 +37,7 @@ func startProtocolWorker(t *testing.T, python testkit.Interpreter, url, prelude 
 // TestProtocolWorker checks that the documented Python worker returns results and errors.
 func TestProtocolWorker(t *testing.T) {
 	python := testkit.Python(t)
-	server := testkit.Serve(t, mpreg.Config{})
+	server := nodetest.Serve(t, mpreg.Config{})
 	startProtocolWorker(t, python, server.URL(), "")
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -70,7 +71,7 @@ json.loads = with_texts
 // after the node has rejected a result.
 func TestWorkerKeepsReading(t *testing.T) {
 	python := testkit.Python(t)
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 16})
 	startProtocolWorker(t, python, s.URL(), pairs)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -78,7 +79,7 @@ func TestWorkerKeepsReading(t *testing.T) {
 
 	// Python writes this letter in JSON with six bytes, and the node with two.
 	_, err := c.Call(ctx, "shout", strings.Repeat("é", 1<<14))
-	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Details["limit"] != "message_bytes" {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Details["limit"] != "message_bytes" {
 		t.Errorf("a large result: %v", err)
 	}
 	pair := func() (string, error) { return mpreg.Call[string](ctx, c, "shout", "pair") }

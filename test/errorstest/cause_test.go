@@ -15,14 +15,15 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestUnwrap(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("fail", fail)
-	for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		_, err := c.Call(t.Context(), "fail", "sentinel")
-		e := testkit.AsError(t, err)
+		e := nodetest.AsError(t, err)
 		if e.Unwrap() != sql.ErrNoRows || e.Message != noRows || e.Executed != mpreg.ExecutedYes || e.Details != nil {
 			t.Errorf("%v has the cause %#v and the details %v", e, e.Unwrap(), e.Details)
 		}
@@ -40,14 +41,14 @@ func TestUnwrap(t *testing.T) {
 // TestUnregisteredErrors checks that they still match only in the same process, even next to
 // registered ones.
 func TestUnregisteredErrors(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	local := &net.AddrError{Err: "bad"}
 	s.MustRegister("plain", func() error { return errUnlisted })
 	s.MustRegister("mixed", func() error { return errors.Join(errTea, errUnlisted, local) })
 	s.MustRegister("recoded", func() error { return mpreg.Errorf(3002, "%w", errMiss) })
-	for c, inProcess := range map[*mpreg.Client]bool{s.Client(): true, testkit.Connect(t, s.URL()): false} {
+	for c, inProcess := range map[*mpreg.Client]bool{s.Client(): true, nodetest.Connect(t, s.URL()): false} {
 		_, err := c.Call(t.Context(), "plain")
-		if e := testkit.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || (e.Unwrap() == errUnlisted) != inProcess {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || (e.Unwrap() == errUnlisted) != inProcess {
 			t.Errorf("in process %v: %v has the cause %v and the details %v", inProcess, e, e.Unwrap(), e.Details)
 		}
 		_, err = c.Call(t.Context(), "mixed")
@@ -115,19 +116,19 @@ func TestFailuresOfMpregNeverMatch(t *testing.T) {
 // TestUnknownErrorIsPropagated checks that a function can add an error to that of a nested call
 // without losing the data of codes that its process has not registered.
 func TestUnknownErrorIsPropagated(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("inner", func() error { return withData(3003, "abc") })
 	s.MustRegister("outer", func(ctx context.Context) error {
 		return mpreg.Errorf(3004, "%w", errorOf(mpreg.FromContext(ctx).Call(ctx, "inner")))
 	})
-	_, err := testkit.Connect(t, s.URL()).Call(t.Context(), "outer")
-	if got := fmt.Sprint(testkit.AsError(t, err).Details); got != "map[wraps:[map[code:3003 data:abc]]]" {
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "outer")
+	if got := fmt.Sprint(nodetest.AsError(t, err).Details); got != "map[wraps:[map[code:3003 data:abc]]]" {
 		t.Errorf("got the details %s", got)
 	}
 }
 
 func TestHTTP(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "a"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "a"})
 	s.MustRegister("fail", fail)
 	s.MustRegister("odd", func(string) error {
 		return &mpreg.Error{Code: 3002, Message: "odd", Details: map[string]any{"a": make(chan int), "b": explosive{}, "c": 1}}

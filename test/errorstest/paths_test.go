@@ -18,6 +18,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -199,7 +200,7 @@ func clients(c *mpregtest.Cluster, opts ...mpreg.ClientOption) map[string]*mpreg
 func wantFailure(t *testing.T, where, name string, err error) {
 	t.Helper()
 	want := failures[name]
-	if code, got := testkit.AsError(t, err).Code, matches(err); code != want.code || got != want.matches {
+	if code, got := nodetest.AsError(t, err).Code, matches(err); code != want.code || got != want.matches {
 		t.Errorf("%s, %s: got code %d matching %q, want %d matching %q: %v", where, name, code, got, want.code, want.matches, err)
 	}
 }
@@ -268,7 +269,7 @@ func TestRejections(t *testing.T) {
 			for caller, c := range map[string]*mpreg.Client{"direct": cluster.Node(1).Client(), "relayed": cluster.Node(0).Client()} {
 				for name, code := range map[string]mpreg.Code{"pointer type": mpreg.PermissionDenied, "protocol code": mpreg.NotFound} {
 					err := errorOf(c.With(mpreg.Header("deny", name)).Call(t.Context(), "fail", ""))
-					if e := testkit.AsError(t, err); e.Code != code || e.Executed != mpreg.ExecutedNo || matches(err) != failures[name].matches {
+					if e := nodetest.AsError(t, err); e.Code != code || e.Executed != mpreg.ExecutedNo || matches(err) != failures[name].matches {
 						t.Errorf("%s, %s: %v matches %q", caller, name, err, matches(err))
 					}
 				}
@@ -283,9 +284,9 @@ type sku string
 func (*sku) UnmarshalText([]byte) error { return errTea }
 
 func TestErrorOfUnmarshaler(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("order", func(sku) {})
-	for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		if _, err := c.Call(t.Context(), "order", "tea"); !errors.Is(err, mpreg.InvalidArgument) || matches(err) != noTea {
 			t.Errorf("%v matches %q", err, matches(err))
 		}
@@ -293,9 +294,9 @@ func TestErrorOfUnmarshaler(t *testing.T) {
 }
 
 func TestLargeData(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("fail", func(n int) error { return &anyError{strings.Repeat("x", n-len(`{"Value":""}`))} })
-	for _, c := range []*mpreg.Client{s.Client(), testkit.Connect(t, s.URL())} {
+	for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		for size, want := range map[int]bool{1 << 20: true, 1<<20 + 1: false} {
 			_, err := c.Call(t.Context(), "fail", size)
 			if _, got := errors.AsType[*anyError](err); got != want || !errors.Is(err, mpreg.Code(2011)) {
@@ -307,11 +308,11 @@ func TestLargeData(t *testing.T) {
 
 // TestWideFanOut checks that the data of many errors does not push a response over the message limit.
 func TestWideFanOut(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 20})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 1 << 20})
 	s.MustRegister("fail", func(int) error { return &anyError{strings.Repeat("x", 20<<10)} })
 	r := mpreg.NewRequest()
 	each := r.Add("fail", r.Add("echo", make([]int, 100)).Each()).Optional(0, nil)
-	resp, err := testkit.Connect(t, s.URL()).Do(t.Context(), r)
+	resp, err := nodetest.Connect(t, s.URL()).Do(t.Context(), r)
 	testkit.Must(t, err)
 	if _, ok := errors.AsType[*anyError](resp.Err(each)); !ok || len(resp.Missing(each)) != 100 {
 		t.Errorf("errors.As is %v, and %d elements are missing", ok, len(resp.Missing(each)))

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 type opaqueError struct{ text string }
@@ -46,10 +46,10 @@ func TestInvalidRegistrationsPanic(t *testing.T) {
 
 // TestRegisterWhileServing also covers repeated registrations, and sentinels that are struct values.
 func TestRegisterWhileServing(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	sentinels := []error{opaqueError{}, opaqueError{"a"}, opaqueError{"b"}}
 	s.MustRegister("fail", func(i int) error { return sentinels[i] })
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	var running sync.WaitGroup
 	for n := range 4 * len(sentinels) {
 		running.Go(func() {

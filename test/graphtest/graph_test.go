@@ -20,6 +20,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -36,7 +37,7 @@ type node struct {
 func start(t *testing.T) *node {
 	t.Helper()
 	n := &node{ran: map[string]int{}}
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for name, fn := range map[string]any{
 		"id":       func(ctx context.Context, x mpreg.Value) mpreg.Value { n.count(ctx); return x },
 		"decoded":  func(ctx context.Context, x any) any { n.count(ctx); return x },

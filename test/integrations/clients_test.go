@@ -21,6 +21,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 type growth struct {
@@ -44,7 +45,7 @@ type order struct {
 // OpenAPI document to dir. It returns the base URL, and that of the node's websocket.
 func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	t.Helper()
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	for name, fn := range map[string]any{
 		"add":    func(a, b int) int { return a + b },
 		"third":  func(x float64) float64 { return x / 3 },
@@ -74,7 +75,7 @@ func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	} {
 		testkit.Must(t, s.Register(name, mpreg.Func(func() string { return name }, mpreg.Doc("Returns its name. */ `"))))
 	}
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	const text, limit = `{"type":"string","title":"text"}`, `{"type":"integer","title":"limit","default":5}`
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"search","schema":{"params":[`+text+`,`+limit+`],"result":{"type":"boolean"},`+
 		`"keywords":{"type":"object","properties":{"text":`+text+`,"limit":`+limit+`},"additionalProperties":false}}},{"fun":"undeclared"},`+

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregotel"
 )
 
@@ -32,7 +33,7 @@ func TestCluster(t *testing.T) {
 	var peers []string
 	for _, name := range []string{"a", "b", "c"} {
 		provider, flush := c.provider(t, name)
-		s := testkit.NewServer(t, mpreg.Config{Name: name, Peers: peers}, mpreg.WithTracer(mpregotel.Tracer(provider)))
+		s := nodetest.NewServer(t, mpreg.Config{Name: name, Peers: peers}, mpreg.WithTracer(mpregotel.Tracer(provider)))
 		switch name {
 		case "a":
 			testkit.Must(t, s.Register("store", func(string) {}))
@@ -46,16 +47,16 @@ func TestCluster(t *testing.T) {
 				return err
 			}))
 		}
-		stop := testkit.Run(t, s)
+		stop := nodetest.Run(t, s)
 		stops = append(stops, func() {
 			testkit.Must(t, stop())
 			flush()
 		})
 		nodes, peers = append(nodes, s), append(peers, s.URL())
 	}
-	testkit.Acquainted(t, nodes...)
+	nodetest.Acquainted(t, nodes...)
 	provider, flush := c.provider(t, "client")
-	client := testkit.Connect(t, nodes[0].URL(), mpreg.WithToken(secret), mpreg.WithTracer(mpregotel.Tracer(provider)))
+	client := nodetest.Connect(t, nodes[0].URL(), mpreg.WithToken(secret), mpreg.WithTracer(mpregotel.Tracer(provider)))
 
 	r := mpreg.NewRequest()
 	r.Add("shrink", r.Add("load", secret))

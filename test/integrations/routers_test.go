@@ -28,6 +28,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregotel"
 	"github.com/mpreg/mpreg/page"
 )
@@ -91,7 +92,7 @@ func mount(t *testing.T, router func(*mpreg.Server) http.Handler, stripped strin
 	address := "://" + front.Listener.Addr().String() + stripped + "/rpc"
 	m := &mounted{base: "http" + address, spans: tracetest.NewSpanRecorder(), resume: make(chan struct{})}
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(m.spans))
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws"+address), mpreg.WithTracer(mpregotel.Tracer(provider)))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws"+address), mpreg.WithTracer(mpregotel.Tracer(provider)))
 	page.Add(s)
 	s.HandlePublic("GET /files/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.URL.String()) }))
 	for _, name := range []string{"traced", "a/b", "50% ü?", "rpc/run"} {
@@ -114,7 +115,7 @@ func mount(t *testing.T, router func(*mpreg.Server) http.Handler, stripped strin
 		otelhttp.WithTracerProvider(provider), otelhttp.WithPropagators(propagation.TraceContext{}))
 	web.Start()
 	m.client = front.Client()
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	return m
 }
 
@@ -166,7 +167,7 @@ func (m *mounted) testCalls(t *testing.T) {
 
 func (m *mounted) testWebsocket(t *testing.T) {
 	for _, suffix := range []string{"", "/"} { // the web UI connects to the latter
-		client := testkit.Connect(t, "ws"+strings.TrimPrefix(m.base, "http")+suffix)
+		client := nodetest.Connect(t, "ws"+strings.TrimPrefix(m.base, "http")+suffix)
 		if got, err := mpreg.Call[int](t.Context(), client, "echo", 7); got != 7 || err != nil {
 			t.Errorf("echo = %d, %v", got, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const testLimit = 8 << 20
@@ -37,7 +38,7 @@ func testLiveHeap(t *testing.T, s scenario, connect transport) {
 	hosts := testkit.NewNetwork("node")
 	node, err := newNode(testLimit, mpreg.WithListener(hosts["node"]))
 	testkit.Must(t, err)
-	testkit.Run(t, node)
+	nodetest.Run(t, node)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	n := &network{url: "ws://node:1", connect: hosts.Dial, closed: ctx}
@@ -57,11 +58,11 @@ func testLiveHeap(t *testing.T, s scenario, connect transport) {
 	n.callers.Wait()
 	testkit.Pass(time.Second)
 	// A call this large is admitted beside another only if all memory was released.
-	c := testkit.Connect(t, n.url, mpreg.WithDialer(hosts.Dial))
+	c := nodetest.Connect(t, n.url, mpreg.WithDialer(hosts.Dial))
 	go func() { _, _ = c.Call(t.Context(), "hold", nil) }()
 	synctest.Wait()
 	_, err = c.With(mpreg.Timeout(time.Second)).Call(t.Context(), "hold", strings.Repeat("x", testLimit-10<<10))
-	if e := testkit.AsError(t, err); e.Code != mpreg.DeadlineExceeded {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.DeadlineExceeded {
 		t.Errorf("after the callers have left: %v", err)
 	}
 	synctest.Wait()

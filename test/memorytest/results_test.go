@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const (
@@ -63,7 +64,7 @@ func runRemotely(t *testing.T, hosts testkit.Network, entry *mpreg.Server, r *re
 	t.Helper()
 	far := serveResults(t, hosts, "far", entry.URL())
 	runLocally(t, hosts, far, r)
-	testkit.Acquainted(t, entry, far)
+	nodetest.Acquainted(t, entry, far)
 	testkit.Pass(time.Second)
 }
 
@@ -100,7 +101,7 @@ func runOnWorker(t *testing.T, hosts testkit.Network, entry *mpreg.Server, r *re
 func serveResults(t *testing.T, hosts testkit.Network, name string, peers ...string) *mpreg.Server {
 	t.Helper()
 	cfg := mpreg.Config{MaxInFlightBytes: resultLimit, WriteTimeout: time.Hour, PingInterval: -1, Peers: peers}
-	return testkit.Serve(t, cfg, mpreg.WithListener(hosts[name]), mpreg.WithDialer(hosts.Dial), mpreg.WithLogger(slog.New(slog.DiscardHandler)))
+	return nodetest.Serve(t, cfg, mpreg.WithListener(hosts[name]), mpreg.WithDialer(hosts.Dial), mpreg.WithLogger(slog.New(slog.DiscardHandler)))
 }
 
 // serveReporter starts the node "entry", and returns a client that has made the given calls of r.
@@ -109,7 +110,7 @@ func serveReporter(t *testing.T, run executor, r *reporter, earlier ...bool) (te
 	hosts := testkit.NewNetwork("entry", "far")
 	entry := serveResults(t, hosts, "entry")
 	run(t, hosts, entry, r)
-	c := testkit.Connect(t, entry.URL(), mpreg.WithDialer(hosts.Dial))
+	c := nodetest.Connect(t, entry.URL(), mpreg.WithDialer(hosts.Dial))
 	for _, large := range earlier {
 		_, err := c.Call(t.Context(), "report", large)
 		testkit.Must(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -100,7 +101,7 @@ func TestCycleThatFillsNodeIsNotOverload(t *testing.T) {
 }
 
 func TestRecursionBeyondSlots(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlight: 8})
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlight: 8})
 	arrived, release := make(chan struct{}), make(chan struct{})
 	s.MustRegister("descend", descend)
 	s.MustRegister("ping", func() {
@@ -164,17 +165,17 @@ func TestTreeLimit(t *testing.T) {
 }
 
 func TestDeepMessageShowsOmission(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("walk", walker("walk", wrappers["wrapped"]))
 	_, err := s.Client().Call(t.Context(), "walk", 200)
 	const mark = "(outer calls omitted)"
-	if message := testkit.AsError(t, err).Message; !strings.HasPrefix(message, mark) || strings.Count(message, mark) != 1 {
+	if message := nodetest.AsError(t, err).Message; !strings.HasPrefix(message, mark) || strings.Count(message, mark) != 1 {
 		t.Errorf("got %.300s", message)
 	}
 }
 
 func TestEndOfLongFailedChainSaysWhy(t *testing.T) {
-	s := testkit.Serve(t, smallMessages)
+	s := nodetest.Serve(t, smallMessages)
 	s.MustRegister("load", func() (int, error) { return 0, errors.New(strings.Repeat("disk full ", 200)) })
 	r := mpreg.NewRequest()
 	last := r.Add("load")
@@ -184,7 +185,7 @@ func TestEndOfLongFailedChainSaysWhy(t *testing.T) {
 	last = last.Optional(0, 0)
 	response, err := s.Client().Do(t.Context(), r)
 	testkit.Must(t, err)
-	if e := testkit.AsError(t, response.Err(last)); !strings.Contains(e.Message, "disk full") {
+	if e := nodetest.AsError(t, response.Err(last)); !strings.Contains(e.Message, "disk full") {
 		t.Errorf("got %v", e)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -45,7 +46,7 @@ func wantOrigin(tb testing.TB, err error) {
 
 func deepError(wrap func(error) error) workload {
 	return func(tb testing.TB, depth int) func() {
-		s := testkit.Serve(tb, mpreg.Config{})
+		s := nodetest.Serve(tb, mpreg.Config{})
 		s.MustRegister("walk", walker("walk", wrap))
 		return func() {
 			_, err := s.Client().Call(tb.Context(), "walk", depth)
@@ -79,7 +80,7 @@ func TestDeepErrorCrossesNodes(t *testing.T) {
 		_, err := c.Client().Call(t.Context(), "ping", depth)
 		wantOrigin(t, err)
 		var listed, omitted int64
-		for details := testkit.AsError(t, err).Details; details["cause"] != nil; listed++ {
+		for details := nodetest.AsError(t, err).Details; details["cause"] != nil; listed++ {
 			cause, _ := details["cause"].(object)
 			details, _ = cause["details"].(object)
 			n, _ := details["causes_omitted"].(int64)
@@ -130,7 +131,7 @@ func TestCycleFails(t *testing.T) {
 				cluster.Node(0).Server().MustRegister("descend", descend)
 				cluster.WaitConverged()
 				_, err := client.Call(t.Context(), "descend", wire.MaxCallDepth-cycleDepth)
-				e := testkit.AsError(t, err)
+				e := nodetest.AsError(t, err)
 				const want = `nested calls of "ping", "pong" exceed the depth limit of 2000; check for a cycle`
 				if e.Code != mpreg.ResourceExhausted || e.Message != want || runs.Load() != cycleDepth {
 					t.Errorf("after %d runs: %v", runs.Load(), err)
@@ -141,7 +142,7 @@ func TestCycleFails(t *testing.T) {
 }
 
 func TestDepthStartsAnewAfterFunctionReturns(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	deepest := make(chan context.Context, 1)
 	s.MustRegister("descend", descend)
 	s.MustRegister("ping", func(ctx context.Context) { deepest <- context.WithoutCancel(ctx) })
@@ -153,7 +154,7 @@ func TestDepthStartsAnewAfterFunctionReturns(t *testing.T) {
 }
 
 func TestFixedLimitIsNotRetryableOverHTTP(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	s.MustRegister("again", func(ctx context.Context) (mpreg.Value, error) { return mpreg.FromContext(ctx).Call(ctx, "again") })
 	s.MustRegister("relay", func(ctx context.Context) (mpreg.Value, error) {
 		return mpreg.FromContext(ctx).With(mpreg.At(numbered("%d", 257)...)).Call(ctx, "echo")

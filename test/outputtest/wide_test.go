@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // smallMessages makes the budgets of a request small too.
@@ -18,7 +19,7 @@ var smallMessages = mpreg.Config{MaxMessageBytes: 1 << 20}
 const longLoc = "%0250d"
 
 func failedChain(tb testing.TB, n int) func() {
-	s := testkit.Serve(tb, mpreg.Config{})
+	s := nodetest.Serve(tb, mpreg.Config{})
 	s.MustRegister("load", func() (int, error) { return 0, &stockError{"tea"} })
 	r := mpreg.NewRequest()
 	last := r.Add("load")
@@ -26,11 +27,11 @@ func failedChain(tb testing.TB, n int) func() {
 		last = r.Add("echo", last).Named(name)
 	}
 	last = r.Add("echo", last).Optional(0, 0)
-	client := testkit.Connect(tb, s.URL())
+	client := nodetest.Connect(tb, s.URL())
 	return func() {
 		response, err := client.Do(tb.Context(), r)
 		testkit.Must(tb, err)
-		e := testkit.AsError(tb, response.Err(last))
+		e := nodetest.AsError(tb, response.Err(last))
 		stock, _ := errors.AsType[*stockError](e)
 		if !strings.HasSuffix(e.Message, `" failed: input "load" failed: out of stock`) || len(e.Message) > 100 || stock == nil {
 			tb.Errorf("the last command has the error %.200v", e)
@@ -44,7 +45,7 @@ func BenchmarkFailedChain(b *testing.B) { benchmark(b, failedChain, 600) }
 
 func TestLargeErrorIsNotRepeatedForEachConsumer(t *testing.T) {
 	const consumers = 200
-	s := testkit.Serve(t, smallMessages)
+	s := nodetest.Serve(t, smallMessages)
 	for name, failure := range map[string]error{
 		"message":          errors.New(strings.Repeat("x", 100<<10)),
 		"data":             &stockError{strings.Repeat("x", 100<<10)},
@@ -67,7 +68,7 @@ func TestLargeErrorIsNotRepeatedForEachConsumer(t *testing.T) {
 				eventBytes.Add(int64(len(stock.Item)))
 			}
 		})
-		response, err := testkit.Connect(t, s.URL()).With(count).Do(t.Context(), r)
+		response, err := nodetest.Connect(t, s.URL()).With(count).Do(t.Context(), r)
 		testkit.Must(t, err)
 		if len(response.LeftOut) != 1+consumers || failed.Load() != 1+consumers || eventBytes.Load() > smallMessages.MaxMessageBytes {
 			t.Errorf("%s: %d left out, and %d failure events of %d bytes", name, len(response.LeftOut), failed.Load(), eventBytes.Load())
@@ -78,12 +79,12 @@ func TestLargeErrorIsNotRepeatedForEachConsumer(t *testing.T) {
 // unmatchedPatterns has a number of locs that grows with that of the patterns.
 func unmatchedPatterns(cfg mpreg.Config) workload {
 	return func(tb testing.TB, n int) func() {
-		s := testkit.Serve(tb, cfg)
+		s := nodetest.Serve(tb, cfg)
 		s.MustRegister("search", func() int { return 0 })
 		patterns := numbered("tenant=%d/*", n)
 		r := mpreg.NewRequest()
 		hits := r.Add("search").At(numbered(longLoc, min(n/10, 250))...).AtEach(patterns...).Optional(0, 0)
-		client := testkit.Connect(tb, s.URL())
+		client := nodetest.Connect(tb, s.URL())
 		return func() {
 			response, err := client.Do(tb.Context(), r)
 			testkit.Must(tb, err)
@@ -101,7 +102,7 @@ func BenchmarkUnmatchedPatterns(b *testing.B) { benchmark(b, unmatchedPatterns(m
 // wideExplanation explains a fan-out with n inputs and 2n shards.
 func wideExplanation(cfg mpreg.Config) workload {
 	return func(tb testing.TB, n int) func() {
-		s := testkit.Serve(tb, cfg)
+		s := nodetest.Serve(tb, cfg)
 		r := mpreg.NewRequest()
 		names := numbered("partition-of-the-training-set-%04d", n)
 		var inputs []any
@@ -109,7 +110,7 @@ func wideExplanation(cfg mpreg.Config) workload {
 			inputs = append(inputs, r.Add("echo", 1).Named(name))
 		}
 		r.Add("store", inputs...).At("disk").AtEach(numbered("shard=%d", 2*n)...)
-		client := testkit.Connect(tb, s.URL())
+		client := nodetest.Connect(tb, s.URL())
 		return func() {
 			list, err := client.Explain(tb.Context(), r)
 			testkit.Must(tb, err)
@@ -133,7 +134,7 @@ func TestWideExplanationFitsResponse(t *testing.T) {
 func BenchmarkWideExplanation(b *testing.B) { benchmark(b, wideExplanation(mpreg.Config{}), 200) }
 
 func TestExplanationStopsAtMessageLimit(t *testing.T) {
-	s := testkit.Serve(t, smallMessages)
+	s := nodetest.Serve(t, smallMessages)
 	r := mpreg.NewRequest()
 	r.Add("store").Named(strings.Repeat("x", 200)).AtEach(numbered("%d", 10000)...)
 	_, err := s.Client().Explain(t.Context(), r)
@@ -145,7 +146,7 @@ func TestExplanationStopsAtMessageLimit(t *testing.T) {
 // withQuery runs n commands with a query that applies to each.
 func withQuery(query func(n int) string, want int) workload {
 	return func(tb testing.TB, n int) func() {
-		s := testkit.Serve(tb, mpreg.Config{})
+		s := nodetest.Serve(tb, mpreg.Config{})
 		s.MustRegister("one", func() int { return 1 }, numbered(longLoc, 250)...)
 		var commands []object
 		for _, name := range numbered("c%d", n) {

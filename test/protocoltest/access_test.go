@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // forAnn is an authorizer for which only ann may call functions of the application.
@@ -24,12 +25,12 @@ func forAnn(ctx context.Context, call *mpreg.Invocation) error {
 // on the place where the function runs.
 func TestAccess(t *testing.T) {
 	opts := []mpreg.ServerOption{mpreg.WithToken("node"), mpreg.WithAuthenticator(byName), mpreg.WithAuthorizer(forAnn)}
-	a := testkit.Serve(t, mpreg.Config{Name: "a"}, opts...)
-	b := testkit.NewServer(t, mpreg.Config{Name: "b", Peers: []string{a.URL()}}, opts...)
+	a := nodetest.Serve(t, mpreg.Config{Name: "a"}, opts...)
+	b := nodetest.NewServer(t, mpreg.Config{Name: "b", Peers: []string{a.URL()}}, opts...)
 	yes := func() string { return "yes" }
 	testkit.Must(t, errors.Join(a.Register("directly", yes), b.Register("one hop away", yes)))
-	testkit.Run(t, b)
-	testkit.Acquainted(t, a, b)
+	nodetest.Run(t, b)
+	nodetest.Acquainted(t, a, b)
 	w := registerWithToken(t, a, "worker", `{"fun":"at a worker"}`)
 	go func() {
 		for {
@@ -69,13 +70,13 @@ func TestAccess(t *testing.T) {
 					t.Errorf("in JSON: want the code %d, got %s", caller.code, answer.Text)
 				}
 
-				c := testkit.Connect(t, a.URL(), mpreg.WithToken(caller.token))
+				c := nodetest.Connect(t, a.URL(), mpreg.WithToken(caller.token))
 				said, err := mpreg.Call[string](t.Context(), c, function)
 				if caller.code == 0 && (err != nil || said != "yes") {
 					t.Errorf("in frames: %q, %v", said, err)
 				}
 				if caller.code != 0 {
-					if e := testkit.AsError(t, err); e.Code != caller.code || e.Executed != mpreg.ExecutedNo {
+					if e := nodetest.AsError(t, err); e.Code != caller.code || e.Executed != mpreg.ExecutedNo {
 						t.Errorf("in frames: want the code %d, got %v", caller.code, err)
 					}
 				}
@@ -103,7 +104,7 @@ func TestJoining(t *testing.T) {
 	} {
 		for token, code := range guard.tokens {
 			t.Run(guard.name+"/"+token, func(t *testing.T) {
-				s := testkit.Serve(t, mpreg.Config{}, guard.opts...)
+				s := nodetest.Serve(t, mpreg.Config{}, guard.opts...)
 				ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 				ws.Send(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`))
 				if a := ws.Receive(); (a.Error == nil) != (guard.client == 0) || a.Error != nil && a.Error.Code != int(guard.client) {
@@ -119,7 +120,7 @@ func TestJoining(t *testing.T) {
 					return
 				}
 				p.join(h)
-				testkit.Eventually(t, "it is a member", func() bool { return testkit.StateAt(s, "A") == mpreg.MemberAlive })
+				testkit.Eventually(t, "it is a member", func() bool { return nodetest.StateAt(s, "A") == mpreg.MemberAlive })
 			})
 		}
 	}
@@ -128,7 +129,7 @@ func TestJoining(t *testing.T) {
 // TestWorkerWithoutToken: a worker that has not shown the token of its node runs functions,
 // but can't speak for the callers of these.
 func TestWorkerWithoutToken(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithToken("node"))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithToken("node"))
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	j := w.NextCall()

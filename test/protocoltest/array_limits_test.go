@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // column returns an array of n bytes with the shape [n, 1], in hexadecimal. It takes 6n bytes in JSON, and 56n
@@ -46,7 +47,7 @@ const (
 )
 
 func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
 	worker := dialCBOR(t, s)
 	worker.Register(`{"fun":"f","locs":["x","y"]}`)
 	const one, two = `{"name":"a","fun":"f"}`, `{"name":"a","fun":"f"},{"name":"b","fun":"f"}`
@@ -87,7 +88,7 @@ func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
 }
 
 func TestArrayItemsStopAtTheMessageLimitOverHTTP(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
 	worker := dialCBOR(t, s)
 	worker.Register(`{"fun":"f"}`)
 	response := testkit.Later(func() (string, error) { return post(t.Context(), s, "/call/f", "application/x-ndjson", "[]") })
@@ -98,7 +99,7 @@ func TestArrayItemsStopAtTheMessageLimitOverHTTP(t *testing.T) {
 }
 
 func TestArrayArgumentsStopAtTheMessageLimitOfAJSONWorker(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: arrayMessageBytes})
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	caller := dialCBOR(t, s)
 	for _, pointer := range []string{"/cmds/0/args/0", "/cmds/0/kwargs/x"} {
@@ -109,7 +110,7 @@ func TestArrayArgumentsStopAtTheMessageLimitOfAJSONWorker(t *testing.T) {
 
 func TestArraysInUntypedParametersAreCharged(t *testing.T) {
 	const rows, expanded = 20_000, 56 * 20_000
-	s := testkit.Serve(t, mpreg.Config{MaxInFlightBytes: expanded * 3 / 2})
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlightBytes: expanded * 3 / 2})
 	s.MustRegister("any", func(any) {})
 	s.MustRegister("lists", func([][]any) {})
 	s.MustRegister("variadic", func(...any) {})

@@ -19,6 +19,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // CBOR values in hexadecimal.
@@ -118,11 +119,11 @@ func eachPlacement(t *testing.T, f func(t *testing.T, entry *mpreg.Server, calle
 			if name == "held" {
 				cfg.KeepBytes = 1
 			}
-			entry := testkit.Serve(t, cfg)
+			entry := nodetest.Serve(t, cfg)
 			home := entry
 			if name != "local" {
 				cfg.Peers = []string{entry.URL()}
-				home = testkit.Serve(t, cfg)
+				home = nodetest.Serve(t, cfg)
 			}
 			entry.MustRegister("sums", func(rows [][]float64) (sums []float64) {
 				for _, row := range rows {
@@ -133,7 +134,7 @@ func eachPlacement(t *testing.T, f func(t *testing.T, entry *mpreg.Server, calle
 			worker := dialCBOR(t, home)
 			worker.Register(`{"fun":"f"},{"fun":"g"},{"fun":"binary","accept":"cbor"}`)
 			if home != entry {
-				testkit.Acquainted(t, entry, home)
+				nodetest.Acquainted(t, entry, home)
 			}
 			f(t, entry, dialCBOR(t, entry), worker)
 		})
@@ -219,7 +220,7 @@ func TestAttachedResultsInGraphs(t *testing.T) {
 // would if nobody had any.
 func TestAttachmentsAndOtherCallers(t *testing.T) {
 	eachPlacement(t, func(t *testing.T, entry *mpreg.Server, _, worker cborPeer) {
-		client := testkit.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}), mpreg.WithoutDiscovery())
+		client := nodetest.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}), mpreg.WithoutDiscovery())
 		for function, attachments := range map[string][]string{"f": nil, "binary": {"/args/0", cborBlob}} {
 			result := testkit.Later(func() ([][]float32, error) {
 				return mpreg.Call[[][]float32](t.Context(), client, function, []byte{1, 2})
@@ -261,7 +262,7 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 }
 
 func TestRejectedAttachments(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 100 << 10})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 100 << 10})
 	caller, worker := dialCBOR(t, s), dialCBOR(t, s)
 	worker.Register(`{"fun":"f"}`)
 	oversized := "5a00020000" + strings.Repeat("22", 1<<17)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -26,7 +27,7 @@ func onlyToken(token string) mpreg.ServerOption {
 // TestUnauthenticatedLinksAreLimited: before its token is accepted, no caller can make a
 // node hold large messages, in either protocol. Afterwards it can send them.
 func TestUnauthenticatedLinksAreLimited(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, onlyToken("secret"))
+	s := nodetest.Serve(t, mpreg.Config{}, onlyToken("secret"))
 	large := strings.Repeat("x", 3<<20)
 
 	t.Run("frames", func(t *testing.T) {
@@ -55,7 +56,7 @@ func TestUnauthenticatedLinksAreLimited(t *testing.T) {
 		}
 	})
 	t.Run("a token in the handshake", func(t *testing.T) {
-		c := testkit.Connect(t, s.URL(), mpreg.WithToken("secret"))
+		c := nodetest.Connect(t, s.URL(), mpreg.WithToken("secret"))
 		if got, err := mpreg.Call[string](t.Context(), c, "echo", large); err != nil || got != large {
 			t.Errorf("%d bytes, %v", len(got), err)
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestForeignCluster: if nodes of two clusters dial each other, or only one
@@ -28,8 +29,8 @@ func TestForeignCluster(t *testing.T) {
 				m := testkit.NewNetwork("ours", "theirs")
 				ours := newForeigner(t, m, "ours", []string{"ws://theirs"}[:row.ours])
 				theirs := newForeigner(t, m, "theirs", []string{"ws://ours"}[:row.theirs])
-				testkit.Run(t, ours.node)
-				testkit.Run(t, theirs.node)
+				nodetest.Run(t, ours.node)
+				nodetest.Run(t, theirs.node)
 				testkit.Pass(10 * time.Minute)
 				ours.alone(t, "theirs")
 				theirs.alone(t, "ours")
@@ -59,7 +60,7 @@ func newForeigner(t testing.TB, m testkit.Network, name string, peers []string) 
 	f.node, err = mpreg.NewServer(mpreg.Config{Name: name, ClusterID: name, Peers: peers},
 		mpreg.WithListener(m[name]), mpreg.WithLogger(f.log.Logger()), mpreg.WithDialer(dialer))
 	testkit.Must(t, err)
-	testkit.Whereabouts(t, f.node, "of-"+name)
+	nodetest.Whereabouts(t, f.node, "of-"+name)
 	return f
 }
 
@@ -83,7 +84,7 @@ func TestForeignNode(t *testing.T) {
 	theirs := nodeHello("A", 1)
 	theirs.Cluster = "theirs"
 	t.Run("it dials", func(t *testing.T) {
-		s := testkit.Serve(t, mpreg.Config{})
+		s := nodetest.Serve(t, mpreg.Config{})
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		p.send(helloFrame(t, theirs))
 		e := p.rejected(0, mpreg.WrongCluster, `"theirs"`, mpreg.DefaultClusterID)
@@ -98,7 +99,7 @@ func TestForeignNode(t *testing.T) {
 	t.Run("it is dialed", func(t *testing.T) {
 		l, url := testkit.Listen(t)
 		dialed := serveFakeNode(t, l)
-		s := testkit.Serve(t, mpreg.Config{Peers: []string{url}})
+		s := nodetest.Serve(t, mpreg.Config{Peers: []string{url}})
 		p := testkit.Within(t, "the node dials", dialed)
 		if h := p.hello(); h.Node != s.ID() {
 			t.Errorf("the node says %+v", h)

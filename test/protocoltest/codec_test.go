@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // customCodec is a codec of an application: JSON in a form that can't be taken for
@@ -51,7 +52,7 @@ func TestForeignCodec(t *testing.T) {
 	testkit.Must(t, err)
 	for name, s := range map[string]*mpreg.Server{"at the node": far, "one hop away": near} {
 		t.Run(name, func(t *testing.T) {
-			c := testkit.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
+			c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
 			for _, fn := range []string{"echo", "keep"} {
 				v, err := c.Call(t.Context(), fn, want)
 				testkit.Must(t, err)
@@ -66,7 +67,7 @@ func TestForeignCodec(t *testing.T) {
 			}
 			if got, err := mpreg.Call[[]int](t.Context(), c, "keeps", 1, 2); err == nil {
 				t.Errorf("keeps makes a list of what can't be decoded: %v", got)
-			} else if e := testkit.AsError(t, err); !strings.Contains(e.Message, (customCodec{}).Name()) {
+			} else if e := nodetest.AsError(t, err); !strings.Contains(e.Message, (customCodec{}).Name()) {
 				t.Errorf("keeps: %v", err)
 			}
 			wantCodecMismatch(t, c, far, "add", 1, 2)
@@ -86,7 +87,7 @@ func TestForeignCodec(t *testing.T) {
 		})
 	}
 	t.Run("for a JSON client", func(t *testing.T) {
-		_, err := testkit.Connect(t, near.URL(), mpreg.WithCodec(customCodec{})).Call(t.Context(), "hold", want)
+		_, err := nodetest.Connect(t, near.URL(), mpreg.WithCodec(customCodec{})).Call(t.Context(), "hold", want)
 		testkit.Must(t, err)
 		ws := testkit.Dial(t, near.URL(), websocket.Dialer{})
 		ws.Send(testkit.Request(`{"name":"a","fun":"held"}`))
@@ -97,7 +98,7 @@ func TestForeignCodec(t *testing.T) {
 		ws.Alive()
 	})
 	t.Run("for a client without it", func(t *testing.T) {
-		c := testkit.Connect(t, near.URL())
+		c := nodetest.Connect(t, near.URL())
 		v, err := c.Call(t.Context(), "held")
 		testkit.Must(t, err)
 		if !bytes.Equal(v.Bytes(), encoded.Bytes()) {
@@ -114,7 +115,7 @@ func TestForeignCodec(t *testing.T) {
 func wantCodecMismatch(t testing.TB, c *mpreg.Client, far *mpreg.Server, fn string, args ...any) {
 	t.Helper()
 	_, err := c.Call(t.Context(), fn, args...)
-	e := testkit.AsError(t, err)
+	e := nodetest.AsError(t, err)
 	if e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Node != far.Name() ||
 		!strings.Contains(e.Message, (customCodec{}).Name()) {
 		t.Errorf("%s: %v", fn, err)
@@ -123,9 +124,9 @@ func wantCodecMismatch(t testing.TB, c *mpreg.Client, far *mpreg.Server, fn stri
 
 // TestCodecOfBothEnds: if the node has the codec too, both directions use it.
 func TestCodecOfBothEnds(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithCodec(customCodec{}))
-	testkit.RegisterFunctions(t, &s.Registry)
-	c := testkit.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(customCodec{}))
+	nodetest.RegisterFunctions(t, &s.Registry)
+	c := nodetest.Connect(t, s.URL(), mpreg.WithCodec(customCodec{}))
 	v, err := c.Call(t.Context(), "add", 1, 2)
 	testkit.Must(t, err)
 	var sum int

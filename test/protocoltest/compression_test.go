@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCompression: calls are the same, whichever end supports compression.
@@ -16,7 +17,7 @@ func TestCompression(t *testing.T) {
 	for _, server := range []bool{false, true} {
 		for _, client := range []bool{false, true} {
 			t.Run(fmt.Sprintf("server %v client %v", server, client), func(t *testing.T) {
-				s := testkit.Serve(t, mpreg.Config{Compression: server})
+				s := nodetest.Serve(t, mpreg.Config{Compression: server})
 				ws, response, err := (&websocket.Dialer{EnableCompression: client}).DialContext(t.Context(), s.URL(), nil)
 				testkit.Must(t, err)
 				defer func() { _ = ws.Close() }()
@@ -37,7 +38,7 @@ func TestCompression(t *testing.T) {
 
 // TestCompressionBomb: limits apply to the size after decompression.
 func TestCompressionBomb(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Compression: true, MaxMessageBytes: 1 << 20})
+	s := nodetest.Serve(t, mpreg.Config{Compression: true, MaxMessageBytes: 1 << 20})
 	bomb := func(size int) string {
 		return testkit.Request(`{"name":"a","fun":"echo","args":["` + strings.Repeat("x", size) + `"]}`)
 	}

@@ -14,13 +14,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestConcurrentOnOneConnection: with 500 requests of each form in flight at
 // once, each answer belongs to its request.
 func TestConcurrentOnOneConnection(t *testing.T) {
 	const n = 500
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for name, row := range map[string]struct{ cmds, want string }{
 		"single calls": {`{"name":"a","fun":"meet","args":["v%[1]d"]}`, `{"a":"v%[1]d"}`},
 		"chains of three": {
@@ -61,8 +62,8 @@ func TestConcurrentOnOneConnection(t *testing.T) {
 }
 
 func TestTwoThousandInSequence(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
-	c := testkit.Connect(t, s.URL())
+	s := nodetest.Serve(t, mpreg.Config{})
+	c := nodetest.Connect(t, s.URL())
 	for i := range 2000 {
 		if got, err := mpreg.Call[int](t.Context(), c, "echo", i); err != nil || got != i {
 			t.Fatalf("call %d: %v, %v", i, got, err)
@@ -73,7 +74,7 @@ func TestTwoThousandInSequence(t *testing.T) {
 // TestFragmented: a message may come in any number of websocket frames, with
 // control frames between them.
 func TestFragmented(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{WriteBufferSize: 64})
 	pong := make(chan string, 1)
 	ws.SetPongHandler(func(data string) error { pong <- data; return nil })
@@ -97,7 +98,7 @@ func TestFragmented(t *testing.T) {
 // TestResponseMatchesMessageType: a request in a text message is answered in a text message,
 // one in a binary message in a binary one.
 func TestResponseMatchesMessageType(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{Subprotocols: []string{"something.else", "another"}})
 	if ws.Subprotocol() != "something.else" {
 		t.Errorf("subprotocol %q: want the first that was offered", ws.Subprotocol())
@@ -117,9 +118,9 @@ func TestResponseMatchesMessageType(t *testing.T) {
 }
 
 func TestEightMiBBothWays(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	data := bytes.Repeat([]byte("0123456789abcdef"), 8<<20/16)
-	got, err := mpreg.Call[string](t.Context(), testkit.Connect(t, s.URL()), "echo", string(data))
+	got, err := mpreg.Call[string](t.Context(), nodetest.Connect(t, s.URL()), "echo", string(data))
 	if err != nil || got != string(data) {
 		t.Errorf("%d bytes came back, %v", len(got), err)
 	}
@@ -128,7 +129,7 @@ func TestEightMiBBothWays(t *testing.T) {
 // TestDuplicateU: a connection can't have two running requests with the same
 // id.
 func TestDuplicateU(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	release := make(chan struct{})
 	testkit.Must(t, s.Register("wait", func() { <-release }))
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
@@ -149,7 +150,7 @@ func TestDuplicateU(t *testing.T) {
 func TestDeadlineOnTheWire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
 		release := make(chan struct{})
 		testkit.Must(t, s.Register("stubborn", func() { <-release }))
 		ws := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})

@@ -8,12 +8,13 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestOriginalConstraints: clients of the original may say in which cluster a command runs,
 // and of which version its function is. The node heeds that, or runs nothing.
 func TestOriginalConstraints(t *testing.T) {
-	w := testkit.DialWorker(t, testkit.Serve(t, mpreg.Config{ClusterID: "blue"}).URL(), websocket.Dialer{})
+	w := testkit.DialWorker(t, nodetest.Serve(t, mpreg.Config{ClusterID: "blue"}).URL(), websocket.Dialer{})
 	for constraints, want := range map[string]string{
 		`"function_id":null,"version_constraint":null,"target_cluster":null,"routing_topic":null`: `"r":{"a":1}`,
 		`"target_cluster":"blue"`:        `"r":{"a":1}`,

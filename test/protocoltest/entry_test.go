@@ -10,14 +10,15 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // nearAndFar runs two nodes of a cluster: far has all functions, near none.
 func nearAndFar(t testing.TB) (near, far *mpreg.Server) {
 	t.Helper()
-	far = testkit.NewServer(t, mpreg.Config{Name: "far", MaxMessageBytes: 4 << 20}, mpreg.WithCodec(codec.CBOR{}))
-	testkit.RegisterFunctions(t, &far.Registry)
+	far = nodetest.NewServer(t, mpreg.Config{Name: "far", MaxMessageBytes: 4 << 20}, mpreg.WithCodec(codec.CBOR{}))
+	nodetest.RegisterFunctions(t, &far.Registry)
 	for name, fn := range map[string]any{
 		// echo and echos run on the node that is asked; these run only on far.
 		"keep":  func(v mpreg.Value) mpreg.Value { return v },
@@ -26,9 +27,9 @@ func nearAndFar(t testing.TB) (near, far *mpreg.Server) {
 	} {
 		testkit.Must(t, far.Register(name, fn))
 	}
-	testkit.Run(t, far)
-	near = testkit.Serve(t, mpreg.Config{Name: "near", MaxMessageBytes: 4 << 20, Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
-	testkit.Acquainted(t, near, far)
+	nodetest.Run(t, far)
+	near = nodetest.Serve(t, mpreg.Config{Name: "near", MaxMessageBytes: 4 << 20, Peers: []string{far.URL()}}, mpreg.WithCodec(codec.CBOR{}))
+	nodetest.Acquainted(t, near, far)
 	return near, far
 }
 
@@ -47,11 +48,11 @@ func entries(t testing.TB, near, far *mpreg.Server) []entry {
 	t.Helper()
 	cbor := mpreg.WithCodec(codec.CBOR{})
 	return []entry{
-		{"json", testkit.Connect(t, far.URL()), far, 0, false},
-		{"cbor", testkit.Connect(t, far.URL(), cbor), far, 0, true},
+		{"json", nodetest.Connect(t, far.URL()), far, 0, false},
+		{"cbor", nodetest.Connect(t, far.URL(), cbor), far, 0, true},
 		{"cbor within the node", far.Client(), far, 0, true},
-		{"json one hop away", testkit.Connect(t, near.URL()), near, 1, false},
-		{"cbor one hop away", testkit.Connect(t, near.URL(), cbor), near, 1, true},
+		{"json one hop away", nodetest.Connect(t, near.URL()), near, 1, false},
+		{"cbor one hop away", nodetest.Connect(t, near.URL(), cbor), near, 1, true},
 		{"cbor within a node one hop away", near.Client(), near, 1, true},
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -52,7 +53,7 @@ func TestEventFrames(t *testing.T) {
 			t.Errorf("event %d: %+v", i, e)
 		}
 	}
-	if e := testkit.AsError(t, events[1].Err); e.Code != mpreg.Failed || e.Message != "boom" || events[1].Duration != 2*time.Millisecond {
+	if e := nodetest.AsError(t, events[1].Err); e.Code != mpreg.Failed || e.Message != "boom" || events[1].Duration != 2*time.Millisecond {
 		t.Errorf("the failure: %+v", events[1])
 	}
 	plain := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "f") })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -49,7 +50,7 @@ func clientOf(t testing.TB, h *wire.Hello, opts ...mpreg.ClientOption) (*mpreg.C
 	t.Helper()
 	l, url := testkit.Listen(t)
 	dialed := serveFakeNode(t, l)
-	c := testkit.Connect(t, url, opts...)
+	c := nodetest.Connect(t, url, opts...)
 	ready := testkit.Later(func() (struct{}, error) { return struct{}{}, c.Ready(t.Context()) })
 	p := testkit.Within(t, "the client dials", dialed)
 	t.Cleanup(func() { _ = p.ws.Close() }) // so that the client does not wait for a goodbye
@@ -69,7 +70,7 @@ func clientOfFakeNodes(t *testing.T, hosts ...string) (c *mpreg.Client, dialed m
 		dialed[host] = serveFakeNode(t, m[host])
 		urls = append(urls, "ws://"+host)
 	}
-	return testkit.Connect(t, strings.Join(urls, ","), mpreg.WithDialer(m.Dial)), dialed
+	return nodetest.Connect(t, strings.Join(urls, ","), mpreg.WithDialer(m.Dial)), dialed
 }
 
 // welcome accepts the link of a client that dials a node.

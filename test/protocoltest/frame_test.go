@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -97,7 +98,7 @@ func badMoments(t testing.TB) []badFrame {
 // succeeds.
 func TestBadFrames(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	for _, row := range slices.Concat(badMessages(t), badBodies(t), badMoments(t)) {
 		t.Run(row.name, func(t *testing.T) {
 			p := clientAt(t, s)
@@ -129,7 +130,7 @@ func TestBadFrames(t *testing.T) {
 // says so.
 func TestTextOnBinaryLink(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	p := clientAt(t, s)
 	for range 2 {
 		testkit.Must(t, p.ws.WriteMessage(websocket.TextMessage, []byte(testkit.Request(`{"name":"a","fun":"echo","args":[1]}`))))
@@ -142,7 +143,7 @@ func TestTextOnBinaryLink(t *testing.T) {
 // TestGoodFrameBesideBad: if one frame of a message is bad, the others still
 // count.
 func TestGoodFrameBesideBad(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := clientAt(t, s)
 	data := message(frame(200, wire.FlagIgnorable, 1), frame(200, 0, 2), frame(wire.KindCancel, 0, 3), echoFrame(4, "\x00", "\x01\x011"))
 	testkit.Must(t, p.ws.WriteMessage(websocket.BinaryMessage, append(data, 100, 1, 2)))
@@ -161,7 +162,7 @@ func TestGoodFrameBesideBad(t *testing.T) {
 
 // TestDuplicateID: a link can't have two running requests with the same id.
 func TestDuplicateID(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	release := make(chan struct{})
 	testkit.Must(t, s.Register("wait", func() string { <-release; return "waited" }))
 	p := clientAt(t, s)
@@ -179,7 +180,7 @@ func TestDuplicateID(t *testing.T) {
 
 // TestCancelFrame: a CANCEL ends the request, and the answer says so.
 func TestCancelFrame(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ended := make(chan error, 2)
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { <-ctx.Done(); ended <- ctx.Err(); return ctx.Err() }))
 	p := clientAt(t, s)

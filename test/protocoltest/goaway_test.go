@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -19,8 +20,8 @@ import (
 func TestDrainWhileDialing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node", "peer")
-		s := testkit.NewServer(t, mpreg.Config{Peers: []string{"ws://peer"}}, mpreg.WithListener(network["node"]), mpreg.WithDialer(network.Dial))
-		stop := testkit.Run(t, s)
+		s := nodetest.NewServer(t, mpreg.Config{Peers: []string{"ws://peer"}}, mpreg.WithListener(network["node"]), mpreg.WithDialer(network.Dial))
+		stop := nodetest.Run(t, s)
 		c, err := network["peer"].Accept()
 		testkit.Must(t, err)
 		defer c.Close()
@@ -35,10 +36,10 @@ func TestDrainWhileDialing(t *testing.T) {
 // TestHelloWhileDraining: a client that says HELLO during a drain gets a
 // GOAWAY.
 func TestHelloWhileDraining(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	started, release := make(chan bool, 1), make(chan struct{})
 	testkit.Must(t, s.Register("wait", func() { started <- true; <-release }))
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	call := testkit.Later(func() (struct{}, error) {
 		_, err := s.Client().Call(context.Background(), "wait")
@@ -62,7 +63,7 @@ func TestHelloWhileDraining(t *testing.T) {
 // TestNoNewCallsAfterGoaway: a link after a GOAWAY stays open while a call
 // runs on it. If a node has no other link, it gets no new calls.
 func TestNoNewCallsAfterGoaway(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	l1 := memberOf(t, s, nodeHello("A", 1000), "far")
 	ctx, cancel := context.WithCancel(t.Context())
 	call := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, s.Client(), "far") })
@@ -73,10 +74,10 @@ func TestNoNewCallsAfterGoaway(t *testing.T) {
 	l1.send(written(t, func(f *wire.Frame) error { f.Goaway(&wire.Goaway{Reason: wire.GoawayDuplicate}); return nil }))
 	l1.alive() // the node has handled the GOAWAY
 	testkit.Must(t, l2.ws.NetConn().Close())
-	testkit.Eventually(t, "one link", func() bool { return testkit.Status(t, s).Links == 1 })
+	testkit.Eventually(t, "one link", func() bool { return nodetest.Status(t, s).Links == 1 })
 	testkit.Eventually(t, "the node is out of the routes", func() bool {
 		_, err := s.Client().Call(t.Context(), "far")
-		return errors.Is(err, mpreg.NotFound) && testkit.StateAt(s, "A") == mpreg.MemberDead
+		return errors.Is(err, mpreg.NotFound) && nodetest.StateAt(s, "A") == mpreg.MemberDead
 	})
 	cancel()
 	<-call

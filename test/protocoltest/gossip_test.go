@@ -7,6 +7,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -78,12 +79,12 @@ func TestBadGossip(t *testing.T) {
 	for _, row := range rows {
 		t.Run(row.name, func(t *testing.T) {
 			var log testkit.Journal
-			s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+			s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 			gate := make(chan struct{})
 			testkit.Must(t, s.Register("slow", func() string { <-gate; return "done" }))
 			p := memberOf(t, s, nodeHello("A", 1000), "far")
 			under := testkit.Later(func() (string, error) {
-				return mpreg.Call[string](context.Background(), testkit.Connect(t, s.URL()), "slow")
+				return mpreg.Call[string](context.Background(), nodetest.Connect(t, s.URL()), "slow")
 			})
 			for range row.times {
 				p.send(gossips(t, row.gossip(s)))
@@ -94,7 +95,7 @@ func TestBadGossip(t *testing.T) {
 			if got := testkit.Within(t, "the answer", under); got.Err != nil || got.Value != "done" {
 				t.Errorf("the call that was under way: %+v", got)
 			}
-			if got := testkit.StateAt(s, s.ID()); got != mpreg.MemberAlive {
+			if got := nodetest.StateAt(s, s.ID()); got != mpreg.MemberAlive {
 				t.Errorf("it holds itself for %s", got)
 			}
 			log.Brief(t, 1)
@@ -105,7 +106,7 @@ func TestBadGossip(t *testing.T) {
 // TestTooLongDigest: gossip beyond the bounds of the protocol is answered with
 // an error, and the link stays open.
 func TestTooLongDigest(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := memberOf(t, s, nodeHello("A", 1000), "far")
 	body := []byte{7} // some tag, with a length and a count beyond all bounds
 	for range 3 {

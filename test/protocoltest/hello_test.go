@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -21,7 +22,7 @@ import (
 // link is closed.
 func TestBadHello(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	other := &wire.Hello{Versions: []int{2, 3}}
 	for _, row := range []struct {
 		name  string
@@ -52,7 +53,7 @@ func TestBadHello(t *testing.T) {
 
 // TestHelloWithUnknownFields: the HELLO of a later version may have further fields.
 func TestHelloWithUnknownFields(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.send(frame(wire.KindHello, 0, 0, []byte("\xa3\x68versions\x83\x09\x02\x01\x65mood!\x61x\x68features\x81\x65later")...))
 	h := p.hello()
@@ -65,7 +66,7 @@ func TestHelloWithUnknownFields(t *testing.T) {
 // TestFramesBeforeHello: they are refused, and a HELLO may still follow.
 func TestFramesBeforeHello(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	for id := range uint64(3) {
 		p.send(callFrame(t, id+1, "echo", 1))
@@ -81,7 +82,7 @@ func TestFramesBeforeHello(t *testing.T) {
 // TestResponsesBeforeHello: an answer is never answered. Otherwise two ends that
 // refuse each other's refusals would never stop.
 func TestResponsesBeforeHello(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.send(errorFrame(t, 5, mpreg.InvalidRequest, "the first frame of a link is HELLO"), resultFrame(t, 6, 1), frame(wire.KindCancel, 0, 7))
 	p.greet(clientHello())
@@ -91,7 +92,7 @@ func TestResponsesBeforeHello(t *testing.T) {
 // TestFirstCallBehindHello: a client need not wait for the answer to its HELLO
 // before its first call. The answer to HELLO is still the first frame.
 func TestFirstCallBehindHello(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for range 50 {
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		p.send(helloFrame(t, clientHello()), callFrame(t, 1, "echo", 1), frame(200, 0, 2))
@@ -120,7 +121,7 @@ func TestNoHello(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := testkit.NewNetwork("node")
-				s := testkit.Serve(t, mpreg.Config{HandshakeTimeout: 3 * time.Second}, mpreg.WithListener(m["node"]))
+				s := nodetest.Serve(t, mpreg.Config{HandshakeTimeout: 3 * time.Second}, mpreg.WithListener(m["node"]))
 				p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
 				start := time.Now()
 				row.say(p)
@@ -130,7 +131,7 @@ func TestNoHello(t *testing.T) {
 				}
 				_ = p.ws.Close()
 				synctest.Wait() // until the node has released the link
-				if n := testkit.Status(t, s).Links; n != 0 {
+				if n := nodetest.Status(t, s).Links; n != 0 {
 					t.Errorf("the node has %d links", n)
 				}
 			})
@@ -143,7 +144,7 @@ func TestNoHello(t *testing.T) {
 func TestHelloInTimeKeepsLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("node")
-		testkit.Serve(t, mpreg.Config{HandshakeTimeout: 3 * time.Second}, mpreg.WithListener(m["node"]))
+		nodetest.Serve(t, mpreg.Config{HandshakeTimeout: 3 * time.Second}, mpreg.WithListener(m["node"]))
 		p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
 		testkit.Pass(2 * time.Second)
 		p.greet(clientHello())
@@ -210,7 +211,7 @@ func TestTwoHellosOfServer(t *testing.T) {
 // TestHelloTooLarge: if a HELLO has more bytes than the node accepts, its
 // sender gets an error, and does not wait for the node's HELLO.
 func TestHelloTooLarge(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 512})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 512})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{Subprotocols: []string{wire.Subprotocol}})
 	hello := append(wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindHello}), make([]byte, 600)...)
 	testkit.Must(t, ws.WriteMessage(websocket.BinaryMessage, append(binary.AppendUvarint(nil, uint64(len(hello))), hello...)))
@@ -225,9 +226,9 @@ func TestHelloTooLarge(t *testing.T) {
 
 // TestOthers: a node tells a client of the other nodes, and ignores what a client tells it of them.
 func TestOthers(t *testing.T) {
-	other := testkit.Serve(t, mpreg.Config{})
-	s := testkit.Serve(t, mpreg.Config{Peers: []string{other.URL()}})
-	testkit.Acquainted(t, s, other)
+	other := nodetest.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{Peers: []string{other.URL()}})
+	nodetest.Acquainted(t, s, other)
 	p := clientAt(t, s)
 	h, body, err := p.any()
 	testkit.Must(t, err)

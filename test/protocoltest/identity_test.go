@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -32,7 +33,7 @@ func incarnationOf(s *mpreg.Server, id string) int64 {
 // first one stays a member.
 func TestIDTaken(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	own := s.Members()[0].Incarnation
 	first := memberOf(t, s, nodeHello("A", 1000), "far")
 	for _, row := range []struct {
@@ -70,7 +71,7 @@ func TestIDTaken(t *testing.T) {
 // of the old one is closed, and calls on it fail.
 func TestNodeRestarted(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	old := memberOf(t, s, nodeHello("A", 1000), "far", "old")
 	call := testkit.Later(func() (string, error) { return mpreg.Call[string](context.Background(), s.Client(), "old") })
 	old.request(wire.KindCall)
@@ -84,7 +85,7 @@ func TestNodeRestarted(t *testing.T) {
 	if h, _, err := old.next(); err == nil {
 		t.Errorf("the old link lives: %v", h.Kind)
 	}
-	testkit.Eventually(t, "the old link is gone", func() bool { return testkit.Status(t, s).Links == 1 })
+	testkit.Eventually(t, "the old link is gone", func() bool { return nodetest.Status(t, s).Links == 1 })
 	if n := len(s.Members()); n != 2 || incarnationOf(s, "A") != 1001 {
 		t.Errorf("members: %+v", s.Members())
 	}
@@ -100,7 +101,7 @@ func TestNodeRestarted(t *testing.T) {
 // TestMemberGone: a node whose link ends gets no more calls at once, and calls
 // that wait for it fail.
 func TestMemberGone(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := memberOf(t, s, nodeHello("A", 1), "far")
 	call := testkit.Later(func() (string, error) { return mpreg.Call[string](context.Background(), s.Client(), "far") })
 	p.request(wire.KindCall)
@@ -110,10 +111,10 @@ func TestMemberGone(t *testing.T) {
 		e.Node != "node A" || e.Function != "far" {
 		t.Errorf("got %#v", got.Err)
 	}
-	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.NotFound) && testkit.AsError(t, err).Executed != mpreg.ExecutedNo {
+	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.NotFound) && nodetest.AsError(t, err).Executed != mpreg.ExecutedNo {
 		t.Errorf("its function: %v", err)
 	}
-	testkit.Eventually(t, "the node is dead", func() bool { return testkit.StateAt(s, "A") == mpreg.MemberDead })
+	testkit.Eventually(t, "the node is dead", func() bool { return nodetest.StateAt(s, "A") == mpreg.MemberDead })
 	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("its function: %v", err)
 	}
@@ -127,7 +128,7 @@ func TestSelfLink(t *testing.T) {
 		m := testkit.NewNetwork("node")
 		var dials atomic.Int64
 		var log testkit.Journal
-		s := testkit.Serve(t, mpreg.Config{Peers: []string{"ws://node"}}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()),
+		s := nodetest.Serve(t, mpreg.Config{Peers: []string{"ws://node"}}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()),
 			mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 				dials.Add(1)
 				return m.Dial(ctx, network, addr)
@@ -140,7 +141,7 @@ func TestSelfLink(t *testing.T) {
 		if n := len(s.Members()); n != 1 {
 			t.Errorf("%d members", n)
 		}
-		if n := testkit.Status(t, s).Links; n != 0 {
+		if n := nodetest.Status(t, s).Links; n != 0 {
 			t.Errorf("%d links", n)
 		}
 		log.Brief(t, 1)
@@ -156,10 +157,10 @@ func TestSelfAmongPeers(t *testing.T) {
 	}
 	var nodes [3]*mpreg.Server
 	for i := range nodes {
-		nodes[i] = testkit.Serve(t, mpreg.Config{Peers: slices.Clone(urls[:])}, mpreg.WithListener(listeners[i]))
-		testkit.Whereabouts(t, nodes[i], "where-"+urls[i])
+		nodes[i] = nodetest.Serve(t, mpreg.Config{Peers: slices.Clone(urls[:])}, mpreg.WithListener(listeners[i]))
+		nodetest.Whereabouts(t, nodes[i], "where-"+urls[i])
 	}
-	testkit.Acquainted(t, nodes[:]...)
+	nodetest.Acquainted(t, nodes[:]...)
 	for _, s := range nodes {
 		for i, url := range urls {
 			// The function may have been registered after the nodes have met;
@@ -175,10 +176,10 @@ func TestSelfAmongPeers(t *testing.T) {
 // TestReplacedProcessIsLost: if a restarted node is gone before it has gossiped
 // about itself, its former process is taken for dead too.
 func TestReplacedProcessIsLost(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	memberOf(t, s, nodeHello("A", 1000), "far")
 	again := dialFrames(t, s.URL(), websocket.Dialer{})
 	again.greet(nodeHello("A", 2000))
 	testkit.Must(t, again.ws.NetConn().Close())
-	testkit.Eventually(t, "it is dead", func() bool { return testkit.StateAt(s, "A") == mpreg.MemberDead })
+	testkit.Eventually(t, "it is dead", func() bool { return nodetest.StateAt(s, "A") == mpreg.MemberDead })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -92,7 +93,7 @@ func TestFailedInputIsCanceled(t *testing.T) {
 		id, call := callWithInput(c, p, row.input)
 		p.send(frame(wire.KindPull, 0, id, row.pull...))
 		p.canceled(id)
-		if e := testkit.AsError(t, testkit.Within(t, row.name, call).Err); e.Code != row.code || e.Executed != row.executed {
+		if e := nodetest.AsError(t, testkit.Within(t, row.name, call).Err); e.Code != row.code || e.Executed != row.executed {
 			t.Errorf("%s: got %v", row.name, e)
 		}
 	}
@@ -103,7 +104,7 @@ func TestPullProvesExecution(t *testing.T) {
 	c, p := clientOf(t, inputHello())
 	id, call := callWithInput(c.With(mpreg.Idempotent()), p, slices.Values([]int{1}))
 	p.send(pullFrame(id, 0), rejectionFrame(t, id, "", mpreg.ExecutedNo))
-	if e := testkit.AsError(t, testkit.Within(t, "the call", call).Err); e.Executed != mpreg.ExecutedYes || e.Details["attempts"] != nil {
+	if e := nodetest.AsError(t, testkit.Within(t, "the call", call).Err); e.Executed != mpreg.ExecutedYes || e.Details["attempts"] != nil {
 		t.Errorf("got %v, %v", e, e.Details)
 	}
 }

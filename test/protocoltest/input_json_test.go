@@ -16,6 +16,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // inputRequest returns request 7, whose only argument is an input stream. more are further fields, each with its comma.
@@ -258,7 +259,7 @@ func TestStrayInputMessages(t *testing.T) {
 }
 
 func TestInputRequestRejected(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	for _, option := range []string{`"optional":{}`, `"at_each":["a"]`} {
 		ws.Send(strings.Replace(inputRequest("echo", ""), `"input"`, option+`,"input"`, 1))

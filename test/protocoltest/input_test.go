@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -89,7 +90,7 @@ func newInputNode(t *testing.T, cfg mpreg.Config) *inputNode {
 func serveInputNode(t *testing.T, cfg mpreg.Config, opts ...mpreg.ServerOption) *inputNode {
 	n := &inputNode{started: make(chan struct{}, 1), resume: make(chan struct{}, 2), read: make(chan testkit.Outcome[[]string], 1)}
 	n.network = testkit.NewNetwork("node")
-	s := testkit.Serve(t, cfg, append(opts, mpreg.WithListener(n.network["node"]))...)
+	s := nodetest.Serve(t, cfg, append(opts, mpreg.WithListener(n.network["node"]))...)
 	s.MustRegister("read", func(ctx context.Context, in iter.Seq2[string, error]) int {
 		pause := func() {
 			select {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -27,7 +28,7 @@ type itemMessage struct {
 // streaming serves three functions: count(n), which yields 1 to n and records
 // in yielded how far it got; fail, which fails after two items; and add.
 func streaming(t *testing.T, yielded *atomic.Int64) *mpreg.Server {
-	s := testkit.Serve(t, mpreg.Config{Name: "n1"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1"})
 	testkit.Must(t, s.Register("count", func(ctx context.Context, n int) iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) {
 			for i := 1; i <= n; i++ {
@@ -176,7 +177,7 @@ func TestJSONWindow(t *testing.T) {
 // for a limit. The items before it are there.
 func TestItemOverLimit(t *testing.T) {
 	const most = 100_000
-	s := testkit.Serve(t, mpreg.Config{Name: "n1", MaxMessageBytes: most})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n1", MaxMessageBytes: most})
 	testkit.Must(t, s.Register("grow", func() iter.Seq2[string, error] {
 		return func(yield func(string, error) bool) {
 			_ = yield("a", nil) && yield(strings.Repeat("b", most), nil)

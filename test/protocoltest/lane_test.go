@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -16,7 +17,7 @@ import (
 func lengthNode(t testing.TB, cfg mpreg.Config) (*mpreg.Server, *testkit.Journal) {
 	t.Helper()
 	log := new(testkit.Journal)
-	s := testkit.Serve(t, cfg, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, cfg, mpreg.WithLogger(log.Logger()))
 	testkit.Must(t, s.Register("length", func(text string) int { return len(text) }))
 	return s, log
 }
@@ -123,7 +124,7 @@ func TestBadChunksFailTheirCall(t *testing.T) {
 		result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 		id, _ := p.request(wire.KindCall)
 		p.send(resultFrame(t, id, strings.Repeat("x", 70_000)))
-		e := testkit.AsError(t, testkit.Within(t, "the answer", result).Err)
+		e := nodetest.AsError(t, testkit.Within(t, "the answer", result).Err)
 		if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || !strings.Contains(e.Message, "must be chunked") {
 			t.Errorf("got %v", e)
 		}
@@ -214,7 +215,7 @@ func TestTooManyLanes(t *testing.T) {
 func TestResponseOverLimit(t *testing.T) {
 	const most = 100_000
 	t.Run("the node knows", func(t *testing.T) {
-		s := testkit.Serve(t, mpreg.Config{})
+		s := nodetest.Serve(t, mpreg.Config{})
 		p := dialFrames(t, s.URL(), websocket.Dialer{})
 		h := clientHello()
 		h.Limits.MessageBytes = 1000
@@ -236,7 +237,7 @@ func TestResponseOverLimit(t *testing.T) {
 				p.send(f)
 			}
 			got := testkit.Within(t, "the answer", big)
-			if e := testkit.AsError(t, got.Err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedYes || e.Details["limit"] != "message_bytes" {
+			if e := nodetest.AsError(t, got.Err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedYes || e.Details["limit"] != "message_bytes" {
 				t.Errorf("got %#v", got.Err)
 			}
 		}
@@ -253,7 +254,7 @@ func TestResponseOverLimit(t *testing.T) {
 		h.Limits.MessageBytes = 1000
 		c, _ := clientOf(t, h)
 		_, err := c.Call(t.Context(), "f", strings.Repeat("x", 1000))
-		if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
 			t.Errorf("got %#v", err)
 		}
 	})
@@ -262,9 +263,9 @@ func TestResponseOverLimit(t *testing.T) {
 // TestLargeCallsAtOnce: if a client sends several frames near the limit at
 // once, only as many take turns as the other end has room for.
 func TestLargeCallsAtOnce(t *testing.T) {
-	far := testkit.Serve(t, mpreg.Config{Name: "far", MaxMessageBytes: 1 << 20})
+	far := nodetest.Serve(t, mpreg.Config{Name: "far", MaxMessageBytes: 1 << 20})
 	testkit.Must(t, far.Register("length", func(s string) int { return len(s) }))
-	c := testkit.Connect(t, far.URL())
+	c := nodetest.Connect(t, far.URL())
 	text := strings.Repeat("x", 700<<10)
 	var wg sync.WaitGroup
 	for range 16 {
@@ -283,10 +284,10 @@ func TestLargeCallsAtOnce(t *testing.T) {
 // TestLargeResponsesAtOnce is the same for answers. A lost answer would be worse
 // than a refused call, because its function has run.
 func TestLargeResponsesAtOnce(t *testing.T) {
-	far := testkit.Serve(t, mpreg.Config{Name: "far"})
+	far := nodetest.Serve(t, mpreg.Config{Name: "far"})
 	text := strings.Repeat("x", 700<<10)
 	testkit.Must(t, far.Register("text", func() string { return text }))
-	c := testkit.Connect(t, far.URL(), mpreg.WithMaxMessageBytes(1<<20))
+	c := nodetest.Connect(t, far.URL(), mpreg.WithMaxMessageBytes(1<<20))
 	var wg sync.WaitGroup
 	for range 16 {
 		wg.Go(func() {

@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -16,10 +17,10 @@ import (
 // because clients could otherwise fill the memory of all nodes. Nor can a
 // client use leases as arguments, or have them given out.
 func TestLeasedToNodesOnly(t *testing.T) {
-	holder := testkit.Serve(t, mpreg.Config{Name: "holder"})
+	holder := nodetest.Serve(t, mpreg.Config{Name: "holder"})
 	testkit.Must(t, holder.Register("make", func(n int) string { return strings.Repeat("x", n) }))
-	s := testkit.Serve(t, mpreg.Config{Name: "s", Peers: []string{holder.URL()}})
-	testkit.Acquainted(t, s, holder)
+	s := nodetest.Serve(t, mpreg.Config{Name: "s", Peers: []string{holder.URL()}})
+	nodetest.Acquainted(t, s, holder)
 	p := clientAt(t, s)
 
 	size, err := codec.Encode(codec.JSON{}, 1000)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func manyCommands(n int) string {
@@ -174,7 +175,7 @@ func goBadCalls() []badCall {
 		{"an unknown keyword", "train", []any{"d", mpreg.Kwargs{"speed": 9}}, mpreg.InvalidArgument, mpreg.ExecutedNo, atFunction},
 		{"failed validation", "train", []any{"d", mpreg.Kwargs{"lr": 7}}, mpreg.InvalidArgument, mpreg.ExecutedNo, atFunction},
 		{"an argument that can't be encoded", "any", []any{make(chan int)}, mpreg.InvalidArgument, mpreg.ExecutedNo, atCaller},
-		{"a cyclic argument", "any", []any{testkit.NewCycle()}, mpreg.InvalidArgument, mpreg.ExecutedNo, atCaller},
+		{"a cyclic argument", "any", []any{nodetest.NewCycle()}, mpreg.InvalidArgument, mpreg.ExecutedNo, atCaller},
 		{"a result that holds a channel", "chan", nil, mpreg.Internal, mpreg.ExecutedYes, atFunction},
 		{"a cyclic result", "cycle", nil, mpreg.Internal, mpreg.ExecutedYes, atFunction},
 		{"a cyclic tree", "loop", nil, mpreg.Internal, mpreg.ExecutedYes, atFunction},
@@ -206,7 +207,7 @@ func TestBadCalls(t *testing.T) {
 func (row badCall) check(t *testing.T, e entry, far *mpreg.Server) {
 	t.Helper()
 	_, err := e.client.Call(t.Context(), row.fn, row.args...)
-	failure := testkit.AsError(t, err)
+	failure := nodetest.AsError(t, err)
 	if !errors.Is(err, row.code) || failure.Executed != row.executed {
 		t.Fatalf("want %v, executed: %v, got %v", row.code, row.executed, err)
 	}

@@ -10,12 +10,13 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCommandOptions checks that a client in any language can set command options and see which
 // optional commands failed.
 func TestCommandOptions(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	for _, shard := range []string{"shard=0", "shard=1"} {
 		testkit.Must(t, s.Register("search", func(ctx context.Context, q string) (string, error) {
 			locs := mpreg.InfoFromContext(ctx).Locs
@@ -57,7 +58,7 @@ func TestCommandOptions(t *testing.T) {
 // TestStrictModeHint follows the hint for command options in a request that refers to results by
 // name. Adding "refs":"strict" alone would turn those references into literal strings.
 func TestStrictModeHint(t *testing.T) {
-	ws := testkit.Dial(t, testkit.Serve(t, mpreg.Config{}).URL(), websocket.Dialer{})
+	ws := testkit.Dial(t, nodetest.Serve(t, mpreg.Config{}).URL(), websocket.Dialer{})
 	const byName = `"args":["first"]`
 	request := testkit.Request(`{"name":"first","fun":"echo","args":[7]},{"name":"second","fun":"echo",` + byName + `,"key":"k"}`)
 	ws.Send(request)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // The original mpreg is written in Python. Its programs speak an older form of the JSON
@@ -18,7 +19,7 @@ import (
 // TestOriginalWorker: a program of the original names the functions that every program of
 // it has. The others are offered all the same.
 func TestOriginalWorker(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	const added = `{"role":"server-response","u":"h","r":"ADDED","error":null}`
 	w.Exchange(`{"what":"HELLO","funs":["echo","echos","list_peers"],"locs":[]}`, added)
@@ -26,13 +27,13 @@ func TestOriginalWorker(t *testing.T) {
 	if diff := cmp.Diff([]string{"f[gpu]"}, offersOf(s)); diff != "" {
 		t.Errorf("offered (-want +got):\n%s", diff)
 	}
-	roundTrip(w, testkit.Connect(t, s.URL()), "f")
+	roundTrip(w, nodetest.Connect(t, s.URL()), "f")
 }
 
 // TestOriginalServer: a server of the original can't be called over the connection that it
 // opens. Its functions are refused, and it learns what to do instead.
 func TestOriginalServer(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for _, funs := range []string{`"echo","echos","double"`, `"late"`} { // each new function has a HELLO of its own
 		w.Notify(`{"what":"HELLO","funs":[` + funs + `],"locs":["py"],"cluster_id":"default-cluster","advertised_urls":["ws://127.0.0.1:9"]}`)
@@ -51,7 +52,7 @@ func TestOriginalServer(t *testing.T) {
 
 // TestOriginalEcho: echo takes its argument by the keyword "arg" too, byte for byte.
 func TestOriginalEcho(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n"})
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for command, want := range map[string]string{
 		`"kwargs":{"arg":[1.0, 1e3]}`:                               `"r":{"a":[1.0, 1e3]},"error":null`,
@@ -75,12 +76,12 @@ func TestOriginalEcho(t *testing.T) {
 // TestOriginalListPeers: entries of list_peers have the fields that clients of the original
 // read, besides those of mpreg.peers.
 func TestOriginalListPeers(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{ClusterID: "c1", Resources: []string{"gpu"}})
+	s := nodetest.Serve(t, mpreg.Config{ClusterID: "c1", Resources: []string{"gpu"}})
 	s.MustRegister("f", func() {}, "b", "a")
 	s.MustRegister("f", func() {}, "a")
 	s.MustRegister("e", func() {})
 	want := map[string]any{"url": s.URL(), "cluster_id": "c1", "funs": []any{"e", "f"}, "locs": []any{"a", "b", "gpu"}}
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for _, args := range [][]any{
 		nil, {map[string]any{}}, {map[string]any{"scope": "zone"}}, {mpreg.Kwargs{"scope": "local", "cluster_id": "c1"}},
 	} {
@@ -106,7 +107,7 @@ func TestOriginalListPeers(t *testing.T) {
 	if list, err := mpreg.Call[[]any](t.Context(), c, "list_peers", mpreg.Kwargs{"cluster_id": "c2"}); list == nil || len(list) > 0 || err != nil {
 		t.Errorf("another cluster: %v, %v", list, err)
 	}
-	if _, err := c.Call(t.Context(), "list_peers", mpreg.Kwargs{"scope": "planet"}); testkit.AsError(t, err).Code != mpreg.InvalidArgument {
+	if _, err := c.Call(t.Context(), "list_peers", mpreg.Kwargs{"scope": "planet"}); nodetest.AsError(t, err).Code != mpreg.InvalidArgument {
 		t.Errorf("an unknown scope: %v", err)
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -24,7 +25,7 @@ import (
 func TestClientWhereNodeWasDialed(t *testing.T) {
 	l, url := testkit.Listen(t)
 	dialed := serveFakeNode(t, l)
-	s := testkit.Serve(t, mpreg.Config{Peers: []string{url}})
+	s := nodetest.Serve(t, mpreg.Config{Peers: []string{url}})
 	p := testkit.Within(t, "the node dials", dialed)
 	p.hello()
 	p.send(helloFrame(t, clientHello()))
@@ -44,7 +45,7 @@ func TestPeerWithoutHello(t *testing.T) {
 		m := testkit.NewNetwork("node", "peer")
 		dialed := serveFakeNode(t, m["peer"])
 		var log testkit.Journal
-		s := testkit.Serve(t, mpreg.Config{Peers: []string{"ws://peer"}}, mpreg.WithListener(m["node"]), mpreg.WithDialer(m.Dial), mpreg.WithLogger(log.Logger()))
+		s := nodetest.Serve(t, mpreg.Config{Peers: []string{"ws://peer"}}, mpreg.WithListener(m["node"]), mpreg.WithDialer(m.Dial), mpreg.WithLogger(log.Logger()))
 		for range 5 {
 			p := <-dialed
 			if h := p.hello(); h.Node != s.ID() {
@@ -70,7 +71,7 @@ func TestPeerWithoutHello(t *testing.T) {
 // again and again is logged in one warning, whatever the client sends.
 func TestBadPeersDoNotFillTheLog(t *testing.T) {
 	var log testkit.Journal
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 1000}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 1000}, mpreg.WithLogger(log.Logger()))
 	binaryDialer := websocket.Dialer{Subprotocols: []string{wire.Subprotocol}}
 	worker := `{"role":"server","u":"1","server":{"what":"HELLO","offers":[{"fun":"f"}],"cluster_id":"theirs %d"}}`
 	oversized := append(binary.AppendUvarint(nil, 2000), make([]byte, 2000)...)
@@ -115,7 +116,7 @@ func TestBadPeersDoNotFillTheLog(t *testing.T) {
 // after HandshakeTimeout, however slowly its client sends. That matters because
 // no limit on the number of links counts it.
 func TestUnfinishedRequests(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{HandshakeTimeout: 100 * time.Millisecond})
+	s := nodetest.Serve(t, mpreg.Config{HandshakeTimeout: 100 * time.Millisecond})
 	for name, request := range map[string]string{
 		"nothing":            "",
 		"half a header":      "GET / HTTP/1.1\r\nHost: x\r\n",

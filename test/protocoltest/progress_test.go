@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestProgress checks that a client that asks for progress messages gets one at the start, during an upload, and
@@ -16,7 +17,7 @@ import (
 func TestProgress(t *testing.T) {
 	t.Parallel()
 	const idle = `{"role":"progress","bytes":0}`
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.progress"}, WriteBufferSize: 256}
 	ws, response, err := dialer.DialContext(t.Context(), s.URL(), nil)
 	testkit.Must(t, err)

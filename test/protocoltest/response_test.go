@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -48,7 +49,7 @@ func TestLateResponse(t *testing.T) {
 
 // TestLateResponseOfMember is TestLateResponse between nodes.
 func TestLateResponseOfMember(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	p := memberOf(t, s, nodeHello("A", 1), "far")
 	ctx, cancel := context.WithCancel(t.Context())
 	first := testkit.Later(func() (string, error) { return mpreg.Call[string](ctx, s.Client(), "far") })

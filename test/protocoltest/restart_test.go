@@ -8,18 +8,19 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCallsOfRestartingWorker plays the worker of a supervised process, and calls it from its own node and from another.
 func TestCallsOfRestartingWorker(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
-	host := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
-	other := testkit.Serve(t, mpreg.Config{Peers: []string{host.URL()}})
+	host := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	other := nodetest.Serve(t, mpreg.Config{Peers: []string{host.URL()}})
 	supervise(t, host, "head -c 1")
 	url, token, _ := log.key()
 	w := testkit.DialWorker(t, url, showing(token))
 	w.Register(`{"fun":"f","locs":["shard=1"]},{"fun":"dropped"}`)
-	testkit.Acquainted(t, host, other)
+	nodetest.Acquainted(t, host, other)
 	testkit.Must(t, w.Close())
 	testkit.Eventually(t, "the functions are withdrawn", func() bool { return len(offersOf(host)) == 0 })
 
@@ -64,7 +65,7 @@ func wantNoProvider(t *testing.T, c *mpreg.Client, want mpreg.Code) {
 		errs["CallAll"] = err
 	}
 	for operation, err := range errs {
-		if e := testkit.AsError(t, err); e.Code != want || e.Executed != mpreg.ExecutedNo {
+		if e := nodetest.AsError(t, err); e.Code != want || e.Executed != mpreg.ExecutedNo {
 			t.Errorf("%s: got %v, want %v", operation, e, want)
 		}
 	}
@@ -75,7 +76,7 @@ func wantRestarting(t *testing.T, s *mpreg.Server, option mpreg.CallOption) {
 	t.Helper()
 	testkit.Eventually(t, "the call is unavailable", func() bool {
 		_, err := s.Client().With(option, mpreg.Timeout(100*time.Millisecond)).Call(t.Context(), "f")
-		e := testkit.AsError(t, err)
+		e := nodetest.AsError(t, err)
 		if e.Code != mpreg.Unavailable && e.Code != mpreg.DeadlineExceeded {
 			t.Fatalf("got %v", e)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -70,7 +71,7 @@ func TestRetries(t *testing.T) {
 					id, _ := a.request(kind)
 					row.end(t, a, id)
 					if want == no {
-						e := testkit.AsError(t, (<-call).Err)
+						e := nodetest.AsError(t, (<-call).Err)
 						if e.Code != mpreg.Unavailable || e.Details["attempts"] != nil {
 							t.Errorf("got %#v", e)
 						}
@@ -82,7 +83,7 @@ func TestRetries(t *testing.T) {
 					}
 					id, _ = p.request(kind)
 					p.send(errorFrame(t, id, mpreg.Failed, "boom"))
-					e := testkit.AsError(t, (<-call).Err)
+					e := nodetest.AsError(t, (<-call).Err)
 					if e.Code != mpreg.Failed || e.Details["attempts"] != int64(2) {
 						t.Errorf("got %#v", e)
 					}
@@ -111,7 +112,7 @@ func TestRetriesEnd(t *testing.T) {
 					p.send(rejectionFrame(t, id, "", executed))
 					executed = mpreg.ExecutedNo
 				}
-				e := testkit.AsError(t, (<-call).Err)
+				e := nodetest.AsError(t, (<-call).Err)
 				if e.Code != mpreg.Unavailable || e.Executed != row.executed || e.Details["attempts"] != int64(3) ||
 					e.Message != "not here; 3 attempts on node 0, node 1, node 2" {
 					t.Errorf("got %#v", e)
@@ -165,7 +166,7 @@ func TestRetryIsCanceled(t *testing.T) {
 				synctest.Wait() // until the call waits for that HELLO: earlier, its error would be that of the first attempt
 				row.end(c, cancel)
 				got := <-call
-				e := testkit.AsError(t, got.Err)
+				e := nodetest.AsError(t, got.Err)
 				if !errors.Is(got.Err, row.want) || e.Executed != mpreg.ExecutedMaybe {
 					t.Errorf("got %#v", e)
 				}
@@ -198,7 +199,7 @@ func TestRetryBudget(t *testing.T) {
 		exhausted := 0
 		for range calls {
 			_, err := c.With(mpreg.Idempotent()).Call(context.Background(), "f")
-			e := testkit.AsError(t, err)
+			e := nodetest.AsError(t, err)
 			if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
 				t.Fatalf("got %#v", e)
 			}
@@ -232,7 +233,7 @@ func TestRetriedStream(t *testing.T) {
 				_ = a.ws.Close()
 				if items > 0 {
 					got := <-call
-					if e := testkit.AsError(t, got.Err); len(got.Value) != items || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedYes {
+					if e := nodetest.AsError(t, got.Err); len(got.Value) != items || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedYes {
 						t.Errorf("got %v, %#v", got.Value, e)
 					}
 					return

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -179,7 +180,7 @@ func newBusyWorker(t *testing.T) busyWorker {
 // wantFailure checks how the next call fails.
 func (w busyWorker) wantFailure(code mpreg.Code, executed mpreg.Executed) {
 	w.T.Helper()
-	e := testkit.AsError(w.T, testkit.Within(w.T, "a failure", w.failures))
+	e := nodetest.AsError(w.T, testkit.Within(w.T, "a failure", w.failures))
 	if e.Code != code || e.Executed != executed {
 		w.T.Errorf("got %v, executed %v; want %v, executed %v", e, e.Executed, code, executed)
 	}
@@ -266,7 +267,7 @@ func TestQueuedWorkerCallOfLostWorker(t *testing.T) {
 		w := newBusyWorker(t)
 		outcome := w.call(t.Context(), "queued", 1)
 		testkit.Must(t, w.Close())
-		if e := testkit.AsError(t, (<-outcome).Err); e.Executed != mpreg.ExecutedNo {
+		if e := nodetest.AsError(t, (<-outcome).Err); e.Executed != mpreg.ExecutedNo {
 			t.Errorf("got %v, executed %v", e, e.Executed)
 		}
 	})

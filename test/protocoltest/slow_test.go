@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -23,7 +24,7 @@ func TestClientThatStopsReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("node")
 		var log testkit.Journal
-		s := testkit.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
+		s := nodetest.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
 		ended := make(chan error, 1)
 		testkit.Must(t, s.Register("wait", func(ctx context.Context) error { <-ctx.Done(); ended <- ctx.Err(); return ctx.Err() }))
 		p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
@@ -38,7 +39,7 @@ func TestClientThatStopsReading(t *testing.T) {
 			t.Errorf("after %v of fake time", took)
 		}
 		synctest.Wait()
-		if n := testkit.Status(t, s).Links; n != 0 {
+		if n := nodetest.Status(t, s).Links; n != 0 {
 			t.Errorf("%d links", n)
 		}
 		q := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
@@ -55,7 +56,7 @@ func TestClientThatFillsTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("node")
 		var log testkit.Journal
-		s := testkit.Serve(t, mpreg.Config{MaxQueueBytes: 4096, WriteTimeout: time.Hour}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
+		s := nodetest.Serve(t, mpreg.Config{MaxQueueBytes: 4096, WriteTimeout: time.Hour}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
 		p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
 		p.greet(clientHello())
 		var err error
@@ -67,7 +68,7 @@ func TestClientThatFillsTheQueue(t *testing.T) {
 			t.Errorf("%d frames were refused, and none of the refusals was read", sent)
 		}
 		synctest.Wait()
-		if n := testkit.Status(t, s).Links; n != 0 {
+		if n := nodetest.Status(t, s).Links; n != 0 {
 			t.Errorf("%d links", n)
 		}
 		log.Brief(t, 1)
@@ -82,7 +83,7 @@ func TestMemberThatStopsReading(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := testkit.NewNetwork("node")
 				var log testkit.Journal
-				s := testkit.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
+				s := nodetest.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second}, mpreg.WithListener(m["node"]), mpreg.WithLogger(log.Logger()))
 				p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
 				p.join(nodeHello("A", 1), "far")
 				synctest.Wait()
@@ -95,7 +96,7 @@ func TestMemberThatStopsReading(t *testing.T) {
 					calls = append(calls, testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(context.Background(), "far", arg) }))
 				}
 				for _, call := range calls {
-					e := testkit.AsError(t, (<-call).Err)
+					e := nodetest.AsError(t, (<-call).Err)
 					if e.Code != mpreg.Unavailable || e.Node != "node A" || e.Function != "far" {
 						t.Errorf("got %#v", e)
 					}
@@ -104,13 +105,13 @@ func TestMemberThatStopsReading(t *testing.T) {
 					t.Errorf("after %v of fake time", took)
 				}
 				testkit.Pass(100 * time.Millisecond)
-				if got := testkit.StateAt(s, "A"); got != mpreg.MemberDead {
+				if got := nodetest.StateAt(s, "A"); got != mpreg.MemberDead {
 					t.Errorf("it is %s", got)
 				}
-				if _, err := s.Client().Call(t.Context(), "far"); testkit.AsError(t, err).Code != mpreg.NotFound {
+				if _, err := s.Client().Call(t.Context(), "far"); nodetest.AsError(t, err).Code != mpreg.NotFound {
 					t.Errorf("its function: %v", err)
 				}
-				if n := testkit.Status(t, s).Links; n != 0 {
+				if n := nodetest.Status(t, s).Links; n != 0 {
 					t.Errorf("%d links", n)
 				}
 				log.Brief(t, 1)
@@ -126,7 +127,7 @@ func TestNodeThatStopsReading(t *testing.T) {
 		c, dialed := clientOfFakeNodes(t, "node")
 		call := testkit.Later(func() (mpreg.Value, error) { return c.Call(context.Background(), "f") })
 		welcome(t, dialed["node"], "A")
-		if e := testkit.AsError(t, (<-call).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, (<-call).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %#v", e)
 		}
 	})
@@ -138,7 +139,7 @@ func TestNodeThatStopsReading(t *testing.T) {
 func TestMemberThatIsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{PingInterval: 5 * time.Second, PingTimeout: time.Second}, mpreg.WithListener(m["node"]))
+		s := nodetest.Serve(t, mpreg.Config{PingInterval: 5 * time.Second, PingTimeout: time.Second}, mpreg.WithListener(m["node"]))
 		p := dialFrames(t, "ws://node", websocket.Dialer{NetDialContext: m.Dial})
 		p.join(nodeHello("A", 1), "far")
 		synctest.Wait()
@@ -155,7 +156,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 			}
 		}()
 		_, err := s.Client().With(mpreg.Timeout(time.Second)).Call(t.Context(), "far")
-		if e := testkit.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %#v", e)
 		}
 		if n := len(s.Members()); n != 2 {
@@ -163,7 +164,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 		}
 		start := time.Now()
 		_, err = s.Client().Call(t.Context(), "far")
-		if e := testkit.AsError(t, err); e.Code != mpreg.Unavailable || e.Node != "node A" {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable || e.Node != "node A" {
 			t.Errorf("got %#v", e)
 		}
 		if took := time.Since(start); took > 6*time.Second {
@@ -177,7 +178,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 			t.Errorf("the node sent %v: want two calls", kinds)
 		}
 		testkit.Pass(100 * time.Millisecond)
-		if got := testkit.StateAt(s, "A"); got != mpreg.MemberDead {
+		if got := nodetest.StateAt(s, "A"); got != mpreg.MemberDead {
 			t.Errorf("it is %s", got)
 		}
 	})
@@ -188,7 +189,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 func TestPeerThatNeverReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second, MaxQueueBytes: 1 << 20}, mpreg.WithListener(network["node"]))
+		s := nodetest.Serve(t, mpreg.Config{WriteTimeout: 2 * time.Second, MaxQueueBytes: 1 << 20}, mpreg.WithListener(network["node"]))
 		testkit.Must(t, s.Register("big", func() string { return strings.Repeat("x", 1<<20) }))
 		ws := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		start := time.Now()
@@ -200,7 +201,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 		}
 		testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial}).Alive()
 		testkit.Pass(3 * time.Second)
-		if n := testkit.Status(t, s).Links; n != 1 {
+		if n := nodetest.Status(t, s).Links; n != 1 {
 			t.Errorf("%d links, want only that of the client that reads", n)
 		}
 	})
@@ -211,7 +212,7 @@ func TestPeerThatNeverReads(t *testing.T) {
 func TestWaitingResponsesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 4, MaxQueueBytes: 1, WriteTimeout: time.Hour, PingInterval: -1}, mpreg.WithListener(network["node"]))
+		s := nodetest.Serve(t, mpreg.Config{MaxInFlightPerLink: 4, MaxQueueBytes: 1, WriteTimeout: time.Hour, PingInterval: -1}, mpreg.WithListener(network["node"]))
 		var calls atomic.Int64
 		testkit.Must(t, s.Register("count", func() { calls.Add(1) }))
 		ws := testkit.Dial(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
@@ -235,11 +236,11 @@ func TestRelayedCallsThatWaitForTheirReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls, size = 3, 200 << 10
 		m := testkit.NewNetwork("near", "far")
-		far := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(m["far"]), mpreg.WithDialer(m.Dial))
+		far := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(m["far"]), mpreg.WithDialer(m.Dial))
 		next := make(chan struct{})
 		testkit.Must(t, far.Register("large", func() string { <-next; return strings.Repeat("x", size) }))
-		near := testkit.Serve(t, mpreg.Config{Peers: []string{far.URL()}, MaxInFlightBytes: 8 * size}, mpreg.WithListener(m["near"]), mpreg.WithDialer(m.Dial))
-		testkit.Acquainted(t, near, far)
+		near := nodetest.Serve(t, mpreg.Config{Peers: []string{far.URL()}, MaxInFlightBytes: 8 * size}, mpreg.WithListener(m["near"]), mpreg.WithDialer(m.Dial))
+		nodetest.Acquainted(t, near, far)
 		testkit.Pass(time.Second)
 		p := dialFrames(t, "ws://near", websocket.Dialer{NetDialContext: m.Dial})
 		p.greet(clientHello())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -133,7 +134,7 @@ func TestBadStreams(t *testing.T) {
 			p.send(row.answer(badID)...)
 			if row.canceled {
 				p.canceled(badID)
-			} else if e := testkit.AsError(t, testkit.Within(t, "the stream", bad).Err); e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedYes || !strings.Contains(e.Message, row.says) {
+			} else if e := nodetest.AsError(t, testkit.Within(t, "the stream", bad).Err); e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedYes || !strings.Contains(e.Message, row.says) {
 				t.Errorf("got %v", e)
 			}
 			good := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "good") })
@@ -155,7 +156,7 @@ func TestItemsOfPlainCall(t *testing.T) {
 		t.Errorf("asked for %+v", r)
 	}
 	p.send(itemFrame(t, id, 1), resultFrame(t, id, 7))
-	e := testkit.AsError(t, testkit.Within(t, "the call", call).Err)
+	e := nodetest.AsError(t, testkit.Within(t, "the call", call).Err)
 	if e.Code != mpreg.Internal || !strings.Contains(e.Message, "exceeded the stream's flow control window") {
 		t.Errorf("got %v", e)
 	}
@@ -200,7 +201,7 @@ func TestStreamEnds(t *testing.T) {
 				}
 				row.end(p, id, cancel)
 				got := <-call
-				e := testkit.AsError(t, got.Err)
+				e := nodetest.AsError(t, got.Err)
 				if e.Code != row.code || e.Executed != row.executed || e.Function != "f" || len(got.Value) != row.items {
 					t.Errorf("got %d items, %#v", len(got.Value), e)
 				}

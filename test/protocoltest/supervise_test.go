@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // supervisingNode is a node that supervises a process. The process only reports the node's address
@@ -51,7 +52,7 @@ func showing(token string) websocket.Dialer {
 // for its callers. It can do nothing else, and its token counts nowhere else and no longer than it runs.
 func TestSupervised(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
-	s := testkit.Serve(t, mpreg.Config{ClusterID: "c"}, mpreg.WithLogger(log.Logger()), mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Node: true}, "secret")))
+	s := nodetest.Serve(t, mpreg.Config{ClusterID: "c"}, mpreg.WithLogger(log.Logger()), mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Node: true}, "secret")))
 	testkit.Must(t, s.Register("whose", func(name string) string { return name }))
 	supervise(t, s, "head -c 1", "gpu") // ends with its input
 	url, token, cluster := log.key()
@@ -104,9 +105,9 @@ func TestSupervised(t *testing.T) {
 // TestSupervisedAgain: a process that ends is started again, with another token.
 func TestSupervisedAgain(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	supervise(t, s, "exit 1") // begins when the node serves
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	_, first, _ := log.key()
 	url, second, _ := log.key()
 	if first == second {
@@ -126,7 +127,7 @@ func TestSupervisedAgain(t *testing.T) {
 
 // TestSuperviseRejects: a call that can't work says so.
 func TestSuperviseRejects(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	command := func() *exec.Cmd { return nil }
 	for _, err := range []error{s.Supervise(0, command), s.Supervise(1, nil), s.Supervise(1, command, "")} {
 		if err == nil {
@@ -138,11 +139,11 @@ func TestSuperviseRejects(t *testing.T) {
 // TestReadinessWaitsForSupervised: only the first registration for each call before Serve counts.
 func TestReadinessWaitsForSupervised(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
-	s := testkit.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	for range 2 {
 		supervise(t, s, "head -c 1")
 	}
-	testkit.Run(t, s) // waits for Server.Ready
+	nodetest.Run(t, s) // waits for Server.Ready
 	var keys [][]string
 	testkit.Eventually(t, "both processes start", func() bool {
 		for _, line := range log.Take() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // disconnectLog receives the log's lines about disconnected workers.
@@ -26,8 +27,8 @@ func (l disconnectLog) Write(line []byte) (int, error) {
 // TestWorkerLossReason: the activity and the log tell a worker that crashed from one that stopped.
 func TestWorkerLossReason(t *testing.T) {
 	log := make(disconnectLog, 2)
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
-	other := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
+	other := nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
 	lost := func(on *mpreg.Server, reason string) {
 		t.Helper()
 		testkit.Eventually(t, "the shard is "+reason, func() bool {
@@ -53,7 +54,7 @@ func TestWorkerLossReason(t *testing.T) {
 
 // TestRejectedCallsDidNotRun: they are the caller's errors, and say nothing about the node or its latency.
 func TestRejectedCallsDidNotRun(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("pay", func(int) {}))
 	if _, err := s.Client().Call(t.Context(), "pay", 1, 2); !errors.Is(err, mpreg.InvalidArgument) {
 		t.Fatal(err)

@@ -9,13 +9,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // BenchmarkWorkerCall measures a call from a Go client through a node to a
 // worker and back. The worker answers at once: it only cuts the call's u out of
 // its message.
 func BenchmarkWorkerCall(b *testing.B) {
-	s := testkit.Serve(b, mpreg.Config{})
+	s := nodetest.Serve(b, mpreg.Config{})
 	w := testkit.RegisterWorker(b, s.URL(), `{"fun":"f"}`)
 	testkit.Must(b, w.SetReadDeadline(time.Time{}))
 	go func() {
@@ -33,7 +34,7 @@ func BenchmarkWorkerCall(b *testing.B) {
 			}
 		}
 	}()
-	c := testkit.Connect(b, s.URL())
+	c := nodetest.Connect(b, s.URL())
 	for name, callers := range map[string]int{"one caller": 1, "64 callers": 64} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
@@ -54,13 +55,13 @@ func BenchmarkWorkerCall(b *testing.B) {
 func BenchmarkWorkerStream(b *testing.B) {
 	for name, adaptive := range map[string]bool{"fixed": false, "adaptive": true} {
 		b.Run(name, func(b *testing.B) {
-			s := testkit.Serve(b, mpreg.Config{})
+			s := nodetest.Serve(b, mpreg.Config{})
 			w := testkit.DialWorker(b, s.URL(), websocket.Dialer{})
 			offerStream(w, adaptive)
 			var p producer
 			p.serve(b, w)
 			b.ReportAllocs()
-			for _, err := range testkit.Connect(b, s.URL()).Stream(b.Context(), "f", b.N, 1) {
+			for _, err := range nodetest.Connect(b, s.URL()).Stream(b.Context(), "f", b.N, 1) {
 				testkit.Must(b, err)
 			}
 			b.ReportMetric(float64(p.acks.Load())/float64(b.N), "acks/op")

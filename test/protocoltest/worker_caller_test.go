@@ -12,6 +12,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // byName is an authenticator for which each token is a name. The token "node" lets its
@@ -43,18 +44,18 @@ func registerWithToken(t testing.TB, s *mpreg.Server, token, offers string) test
 // caller has the caller's identity and headers, at this node and at others.
 func TestWorkerForCaller(t *testing.T) {
 	opts := []mpreg.ServerOption{mpreg.WithToken("node"), mpreg.WithAuthenticator(byName)}
-	a := testkit.Serve(t, mpreg.Config{Name: "a"}, opts...)
-	b := testkit.NewServer(t, mpreg.Config{Name: "b", Peers: []string{a.URL()}}, opts...)
+	a := nodetest.Serve(t, mpreg.Config{Name: "a"}, opts...)
+	b := nodetest.NewServer(t, mpreg.Config{Name: "b", Peers: []string{a.URL()}}, opts...)
 	for _, s := range []*mpreg.Server{a, b} {
 		testkit.Must(t, s.Register("caller", func(ctx context.Context) string {
 			info := mpreg.InfoFromContext(ctx)
 			return info.Identity.Name + " of " + info.Identity.Claims["of"] + info.Headers["tenant"]
 		}, s.Name()))
 	}
-	testkit.Run(t, b)
-	testkit.Acquainted(t, a, b)
+	nodetest.Run(t, b)
+	nodetest.Acquainted(t, a, b)
 	w := registerWithToken(t, a, "worker", `{"fun":"report"}`)
-	ann := testkit.Connect(t, b.URL(), mpreg.WithToken("ann"), mpreg.WaitForRoute(), mpreg.Header("tenant", " (blue)")) // one hop away
+	ann := nodetest.Connect(t, b.URL(), mpreg.WithToken("ann"), mpreg.WaitForRoute(), mpreg.Header("tenant", " (blue)")) // one hop away
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), ann, "report") })
 	j := w.NextCall()
 	if want := `"caller":{"name":"ann","claims":{"of":"the house"}}`; !strings.Contains(j.Text, want) {
@@ -92,13 +93,13 @@ func TestWorkerForCaller(t *testing.T) {
 // TestWorkerForCallerEnds: what a worker asks for on behalf of a caller ends when the
 // caller gives up. A node that drains still runs it.
 func TestWorkerForCallerEnds(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
+	s := nodetest.NewServer(t, mpreg.Config{})
 	started := make(chan struct{})
 	testkit.Must(t, s.Register("wait", func(ctx context.Context) error { close(started); <-ctx.Done(); return ctx.Err() }))
-	stop := testkit.Run(t, s)
+	stop := nodetest.Run(t, s)
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	ctx, giveUp := context.WithCancel(t.Context())
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
 	j := w.NextCall()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
@@ -123,7 +124,7 @@ func TestWorkerForCallerEnds(t *testing.T) {
 // TestWorkerReauthenticates: a worker that shows a token without the right to offer functions
 // gets no more calls.
 func TestWorkerReauthenticates(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(byName))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(byName))
 	w := registerWithToken(t, s, "worker", `{"fun":"f"}`)
 	w.Send(`{"role":"auth","u":"a","token":"guest"}`)
 	if a := w.Receive(); a.Error != nil {
@@ -132,7 +133,7 @@ func TestWorkerReauthenticates(t *testing.T) {
 	if got := offersOf(s); len(got) > 0 {
 		t.Errorf("the node still offers %v", got)
 	}
-	if _, err := testkit.Connect(t, s.URL(), mpreg.WithToken("ann")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("a call: %v", err)
 	}
 }

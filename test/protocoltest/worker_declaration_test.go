@@ -9,11 +9,12 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestSignaturesYieldToRegistrations: a signature prevents neither its own registration nor a later one.
 func TestSignaturesYieldToRegistrations(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096}) // offers may take 2,048 bytes
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 4096}) // offers may take 2,048 bytes
 	offer := func(name string, doc, signature int) string {
 		return fmt.Sprintf(`{"fun":%q,"doc":%q,"signature":"(%s)","schema":{"params":[]}}`, name, strings.Repeat("d", doc), strings.Repeat("x", signature))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkerIdempotency checks that a lost call is retried only if both the worker that lost it
@@ -15,9 +16,9 @@ func TestWorkerIdempotency(t *testing.T) {
 	const willing, unwilling = `{"fun":"f","idempotent":true}`, `{"fun":"f"}`
 	t.Run("the lost worker does not promise", func(t *testing.T) {
 		guarded, routed, open := guard()
-		s := testkit.Serve(t, mpreg.Config{}, guarded)
+		s := nodetest.Serve(t, mpreg.Config{}, guarded)
 		a := testkit.RegisterWorker(t, s.URL(), willing)
-		result := testkit.Later(func() (mpreg.Value, error) { return testkit.Connect(t, s.URL()).Call(t.Context(), "f") })
+		result := testkit.Later(func() (mpreg.Value, error) { return nodetest.Connect(t, s.URL()).Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
 		b := testkit.RegisterWorker(t, s.URL(), unwilling)
 		a.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
@@ -30,9 +31,9 @@ func TestWorkerIdempotency(t *testing.T) {
 	})
 	t.Run("the next worker does not promise", func(t *testing.T) {
 		guarded, routed, open := guard()
-		s := testkit.Serve(t, mpreg.Config{}, guarded)
+		s := nodetest.Serve(t, mpreg.Config{}, guarded)
 		a := testkit.RegisterWorker(t, s.URL(), willing)
-		result := testkit.Later(func() (mpreg.Value, error) { return testkit.Connect(t, s.URL()).Call(t.Context(), "f") })
+		result := testkit.Later(func() (mpreg.Value, error) { return nodetest.Connect(t, s.URL()).Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
 		close(open)
 		a.NextCall()
@@ -43,15 +44,15 @@ func TestWorkerIdempotency(t *testing.T) {
 	})
 	t.Run("the lost worker does not promise, at another node", func(t *testing.T) {
 		guarded, routed, open := guard()
-		nodes := testkit.Trio(t, func(int, *mpreg.Server) {}, guarded)
+		nodes := nodetest.Trio(t, func(int, *mpreg.Server) {}, guarded)
 		a := testkit.RegisterWorker(t, nodes[1].URL(), willing)
-		testkit.Acquainted(t, nodes[:]...)
-		c := testkit.Connect(t, nodes[0].URL())
+		nodetest.Acquainted(t, nodes[:]...)
+		c := nodetest.Connect(t, nodes[0].URL())
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		testkit.Within(t, "the call's way", routed)
 		b, other := testkit.RegisterWorker(t, nodes[1].URL(), unwilling), testkit.RegisterWorker(t, nodes[2].URL(), willing)
 		a.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
-		testkit.Acquainted(t, nodes[:]...)
+		nodetest.Acquainted(t, nodes[:]...)
 		close(open)
 		b.NextCall()
 		testkit.Must(t, b.Close())
@@ -78,7 +79,7 @@ func guard() (guard mpreg.Option, routed <-chan testkit.Outcome[struct{}], open 
 // that lost it had not declared the function idempotent.
 func wantMaybeExecuted(t *testing.T, result <-chan testkit.Outcome[mpreg.Value], notIdempotent bool) {
 	t.Helper()
-	e := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
+	e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err)
 	_, says := e.Details["idempotent"]
 	if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe || says != notIdempotent || notIdempotent && e.Details["idempotent"] != false {
 		t.Errorf("got %v %v", e, e.Details)
@@ -103,10 +104,10 @@ func TestWorkerRetries(t *testing.T) {
 		return other
 	}
 	t.Run("calls from elsewhere", func(t *testing.T) {
-		nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
+		nodes := nodetest.Trio(t, func(int, *mpreg.Server) {})
 		w := testkit.RegisterWorker(t, nodes[1].URL(), offer)
-		testkit.Acquainted(t, nodes[:]...)
-		c := testkit.Connect(t, nodes[0].URL())
+		nodetest.Acquainted(t, nodes[:]...)
+		c := nodetest.Connect(t, nodes[0].URL())
 		for range losses {
 			for range 10 {
 				roundTrip(w, c, "f")
@@ -115,8 +116,8 @@ func TestWorkerRetries(t *testing.T) {
 		}
 	})
 	t.Run("no other worker", func(t *testing.T) {
-		s := testkit.Serve(t, mpreg.Config{})
-		c := testkit.Connect(t, s.URL())
+		s := nodetest.Serve(t, mpreg.Config{})
+		c := nodetest.Connect(t, s.URL())
 		for range losses {
 			w := testkit.RegisterWorker(t, s.URL(), offer)
 			result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })

@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 const inputOffers = `{"fun":"items","idempotent":true,"input":{"position":0}},{"fun":"bytes","input":{"position":0,"bytes":true}}`
@@ -22,12 +23,12 @@ const inputOffers = `{"fun":"items","idempotent":true,"input":{"position":0}},{"
 // onInputRoutes runs test with the node that a caller contacts, and the one for its workers.
 func onInputRoutes(t *testing.T, test func(t *testing.T, entry, home *mpreg.Server)) {
 	t.Run("local", func(t *testing.T) {
-		s := testkit.Serve(t, mpreg.Config{})
+		s := nodetest.Serve(t, mpreg.Config{})
 		test(t, s, s)
 	})
 	t.Run("relayed", func(t *testing.T) {
-		entry := testkit.Serve(t, mpreg.Config{})
-		test(t, entry, testkit.Serve(t, mpreg.Config{Peers: []string{entry.URL()}}))
+		entry := nodetest.Serve(t, mpreg.Config{})
+		test(t, entry, nodetest.Serve(t, mpreg.Config{Peers: []string{entry.URL()}}))
 	})
 }
 
@@ -49,7 +50,7 @@ func (p cborPeer) accept(credit int) testkit.WorkerCall {
 
 func wantUploadError(t *testing.T, outcome <-chan testkit.Outcome[mpreg.Value], code mpreg.Code, executed mpreg.Executed) *mpreg.Error {
 	t.Helper()
-	e := testkit.AsError(t, testkit.Within(t, "the call fails", outcome).Err)
+	e := nodetest.AsError(t, testkit.Within(t, "the call fails", outcome).Err)
 	if e.Code != code || e.Executed != executed {
 		t.Errorf("got %v, executed %v; want %v, executed %v", e, e.Executed, code, executed)
 	}
@@ -85,7 +86,7 @@ func TestWorkerInputEncodings(t *testing.T) {
 	onInputRoutes(t, func(t *testing.T, entry, home *mpreg.Server) {
 		w := dialCBOR(t, home)
 		w.Register(inputOffers)
-		client := testkit.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}))
+		client := nodetest.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}))
 		upload(t, client, "items", slices.Values([]any{[]int{1}, []byte{1, 2}, math.Inf(1)}))
 		call := w.accept(1 << 20)
 		w.expect(inputMessage(call.U, "[1]"))
@@ -111,7 +112,7 @@ func TestWorkerInputFails(t *testing.T) {
 	onInputRoutes(t, func(t *testing.T, entry, home *mpreg.Server) {
 		w := cborPeer{testkit.DialWorker(t, home.URL(), websocket.Dialer{})}
 		w.Exchange(`{"what":"HELLO","message_bytes":1000,"offers":[`+inputOffers+`]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
-		client := testkit.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}))
+		client := nodetest.Connect(t, entry.URL(), mpreg.WithCodec(codec.CBOR{}))
 		for _, row := range []struct {
 			fun  string
 			item any
@@ -147,7 +148,7 @@ func TestWorkerInputFails(t *testing.T) {
 func TestWaitingWorkerIsAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		testkit.Serve(t, mpreg.Config{PingInterval: -1}, mpreg.WithListener(network["node"]))
+		nodetest.Serve(t, mpreg.Config{PingInterval: -1}, mpreg.WithListener(network["node"]))
 		dialer := websocket.Dialer{NetDialContext: network.Dial}
 		w := cborPeer{testkit.DialWorker(t, "ws://node", dialer)}
 		w.Register(inputOffers)
@@ -163,7 +164,7 @@ func TestWaitingWorkerIsAnnounced(t *testing.T) {
 }
 
 func TestMalformedPull(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := cborPeer{testkit.RegisterWorker(t, s.URL(), inputOffers)}
 	outcome := upload(t, s.Client(), "items", slices.Values([]int{1}))
 	w.accept(-1)
@@ -203,7 +204,7 @@ func TestWorkerInputIsRetriedUntilPulled(t *testing.T) {
 }
 
 func TestInputReachesOnlyDeclaringWorkers(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	var others []testkit.Worker
 	for _, input := range []string{`null`, `{"position":1}`, `{"bytes":true}`, `{"position":256}`, `0`} {
 		others = append(others, testkit.RegisterWorker(t, s.URL(), `{"fun":"items","input":`+input+`}`))
@@ -226,7 +227,7 @@ func TestInputReachesOnlyDeclaringWorkers(t *testing.T) {
 // A supervised worker passes its input on to a nested call, over the connection on which it receives it.
 func TestSupervisedWorkerPassesInputOn(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	s.MustRegister("first", func(in iter.Seq2[int, error]) (n int, err error) {
 		for n, err = range in {
 			break

@@ -11,13 +11,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCanceledCallKeepsSlot: a worker that answers canceled calls gets no other call until it has.
 func TestCanceledCallKeepsSlot(t *testing.T) {
 	for name, final := range map[string]string{"call": `"answer":1`, "stream": `"items":1`, "malformed": `"error":1`} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{})
+			s := nodetest.Serve(t, mpreg.Config{})
 			w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 			w.Exchange(`{"what":"HELLO","answers_canceled":true,"offers":[{"fun":"f","max_concurrent":1}]}`,
 				`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
@@ -52,7 +53,7 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 func TestCanceledCallCountsAsRunning(t *testing.T) {
 	for _, end := range []string{"answer", "disconnect"} {
 		t.Run(end, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{})
+			s := nodetest.Serve(t, mpreg.Config{})
 			running := func() (n int) {
 				for _, a := range s.Activity() {
 					n += a.Running
@@ -82,7 +83,7 @@ func TestCanceledCallCountsAsRunning(t *testing.T) {
 
 // TestGoodbyeLosesNoCall replaces workers under load. Each leaves as soon as it has read GONE.
 func TestGoodbyeLosesNoCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -127,8 +128,8 @@ func TestGoodbyeLosesNoCall(t *testing.T) {
 }
 
 func TestDrainNotice(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{MaxMessageBytes: 1 << 20})
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{MaxMessageBytes: 1 << 20})
+	stop := nodetest.Run(t, s)
 	w, other := testkit.DialWorker(t, s.URL(), websocket.Dialer{}), testkit.RegisterWorker(t, s.URL(), `{"fun":"g"}`)
 	w.Exchange(`{"what":"HELLO","drain_notice":true,"offers":[{"fun":"f"}]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null,"message_bytes":1048576}`)
@@ -154,7 +155,7 @@ func TestDrainNotice(t *testing.T) {
 // node, however many they are.
 func TestDeclinedCallsMove(t *testing.T) {
 	const calls = 300
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	var results []<-chan testkit.Outcome[string]
 	var jobs []testkit.WorkerCall
@@ -162,9 +163,9 @@ func TestDeclinedCallsMove(t *testing.T) {
 		results = append(results, testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") }))
 		jobs = append(jobs, w.NextCall())
 	}
-	other := testkit.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
+	other := nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}})
 	other.MustRegister("f", func() string { return "moved" })
-	testkit.Acquainted(t, s, other)
+	nodetest.Acquainted(t, s, other)
 	w.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	for _, j := range jobs {
 		w.Send(`{"role":"internal-answer","u":"` + j.U + `","executed":"no","error":{"code":1012,"message":"stopping"}}`)

@@ -13,15 +13,16 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkersAreBalanced: a call goes to the worker that has the fewest calls,
 // whichever functions these call.
 func TestWorkersAreBalanced(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	a := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"g"}`)
 	b := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	var jobs []testkit.WorkerCall
 	var results []<-chan testkit.Outcome[string]
 	call := func(fn string, to testkit.Worker) {
@@ -56,12 +57,12 @@ func TestWorkersAreBalanced(t *testing.T) {
 // TestLastWorkerLost: if no other worker is left, an idempotent call fails
 // too, and may have run.
 func TestLastWorkerLost(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 	lost := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") })
 	w.NextCall()
 	testkit.Must(t, w.Close())
-	if e := testkit.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
+	if e := nodetest.AsError(t, testkit.Within(t, "the result", lost).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe ||
 		!strings.HasPrefix(e.Message, "worker disconnected during the call: ") {
 		t.Errorf("got %v", e)
 	}
@@ -73,10 +74,10 @@ func TestLastWorkerLost(t *testing.T) {
 // TestWorkerGoodbye: a function that a worker withdraws is gone when the node
 // has answered, and running calls go on.
 func TestWorkerGoodbye(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"g"},{"fun":"h","locs":["a","b"]},{"fun":"h","locs":["a"]}`)
 	other := testkit.RegisterWorker(t, s.URL(), `{"fun":"g"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	running := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c.With(mpreg.At("a")), "f") })
 	j := w.NextCall()
 	const gone = `{"role":"server-response","u":"h","r":"GONE","error":null}`
@@ -111,14 +112,14 @@ func TestWorkerGoodbye(t *testing.T) {
 // TestWorkerCallTooLarge: a call that is larger than a message may be is refused, and
 // costs no worker its link.
 func TestWorkerCallTooLarge(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	r := mpreg.NewRequest()
 	half := r.Add("echo", strings.Repeat("x", 2048))
 	r.Add("f", half, half)
 	_, err := c.Do(t.Context(), r)
-	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != "message_bytes" || e.Function != "f" {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != "message_bytes" || e.Function != "f" {
 		t.Errorf("got %v %v", e, e.Details)
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
@@ -126,7 +127,7 @@ func TestWorkerCallTooLarge(t *testing.T) {
 	// A worker may take less than the node.
 	w.Exchange(`{"what":"HELLO","message_bytes":1000,"offers":[{"fun":"f"}]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
 	_, err = c.Call(t.Context(), "f", strings.Repeat("x", 1000))
-	if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["max"] != int64(1000) {
 		t.Errorf("got %v %v", e, e.Details)
 	}
 	roundTrip(w, c, "f")
@@ -135,7 +136,7 @@ func TestWorkerCallTooLarge(t *testing.T) {
 // TestWorkerReceivesRegistrationLocs: a worker with several offers of a function is told which of them a call
 // is for.
 func TestWorkerReceivesRegistrationLocs(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["small"]},{"fun":"f","locs":["large","gpu"]}`)
 	for _, row := range []struct{ at, want string }{
 		{"small", `"locs":["small"],"offer_locs":["small"],`},
@@ -154,11 +155,11 @@ func TestWorkerReceivesRegistrationLocs(t *testing.T) {
 // TestWorkerDrain: a drain waits for calls that run at workers like for others.
 // Meanwhile no new worker is accepted.
 func TestWorkerDrain(t *testing.T) {
-	s := testkit.NewServer(t, mpreg.Config{})
-	stop := testkit.Run(t, s)
+	s := nodetest.NewServer(t, mpreg.Config{})
+	stop := nodetest.Run(t, s)
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	late := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 	j := w.NextCall()
 	ended := testkit.Later(func() (struct{}, error) { return struct{}{}, stop() })
@@ -192,16 +193,16 @@ func TestWorkerDrain(t *testing.T) {
 func TestWorkerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(network["node"]))
 		w := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		w.Register(`{"fun":"f"}`)
-		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.Timeout(900*time.Millisecond))
+		c := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial), mpreg.Timeout(900*time.Millisecond))
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		j := w.NextCall()
 		if j.TimeoutMS == nil || *j.TimeoutMS != 900 {
 			t.Errorf("got %s", j.Text)
 		}
-		if e := testkit.AsError(t, (<-result).Err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, (<-result).Err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %v", e)
 		}
 		if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
@@ -209,7 +210,7 @@ func TestWorkerDeadline(t *testing.T) {
 		}
 		w.Respond(j, `1`)
 		w.Respond(j, `2`)
-		roundTrip(w, testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
+		roundTrip(w, nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial)), "f")
 		_ = s
 	})
 }
@@ -219,17 +220,17 @@ func TestWorkerDeadline(t *testing.T) {
 func TestWorkerStopsReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := testkit.NewNetwork("node")
-		testkit.Serve(t, mpreg.Config{WriteTimeout: 5 * time.Second, MaxQueueBytes: 1000}, mpreg.WithListener(network["node"]))
+		nodetest.Serve(t, mpreg.Config{WriteTimeout: 5 * time.Second, MaxQueueBytes: 1000}, mpreg.WithListener(network["node"]))
 		w := testkit.DialWorker(t, "ws://node", websocket.Dialer{NetDialContext: network.Dial})
 		w.Register(`{"fun":"f"}`)
-		c := testkit.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
+		c := nodetest.Connect(t, "ws://node", mpreg.WithDialer(network.Dial))
 		var results []<-chan testkit.Outcome[mpreg.Value]
 		for range 5 {
 			results = append(results, testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", strings.Repeat("x", 600)) }))
 		}
 		start, no := time.Now(), 0
 		for _, result := range results {
-			e := testkit.AsError(t, (<-result).Err)
+			e := nodetest.AsError(t, (<-result).Err)
 			if e.Code != mpreg.Unavailable || e.Executed == mpreg.ExecutedYes {
 				t.Errorf("got %v", e)
 			}
@@ -247,15 +248,15 @@ func TestWorkerStopsReading(t *testing.T) {
 // a worker is lost, the call is tried at another node's worker if that does no
 // harm.
 func TestWorkersOfACluster(t *testing.T) {
-	nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
+	nodes := nodetest.Trio(t, func(int, *mpreg.Server) {})
 	offer := `{"fun":"f","locs":["gpu"],"idempotent":true}`
 	first := testkit.RegisterWorker(t, nodes[1].URL(), offer)
-	testkit.Acquainted(t, nodes[:]...)
-	c := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu"))
+	nodetest.Acquainted(t, nodes[:]...)
+	c := nodetest.Connect(t, nodes[0].URL()).With(mpreg.At("gpu"))
 	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), c, "f") })
 	first.NextCall()
 	second := testkit.RegisterWorker(t, nodes[2].URL(), offer)
-	testkit.Acquainted(t, nodes[:]...)
+	nodetest.Acquainted(t, nodes[:]...)
 	testkit.Must(t, first.Close())
 	j := second.NextCall()
 	second.Respond(j, `"from node-2"`)
@@ -263,8 +264,8 @@ func TestWorkersOfACluster(t *testing.T) {
 		t.Errorf("got %v", got)
 	}
 	second.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
-	testkit.Acquainted(t, nodes[:]...)
-	if _, err := testkit.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+	nodetest.Acquainted(t, nodes[:]...)
+	if _, err := nodetest.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
 		t.Errorf("then %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // callQueue starts calls in order, each once the previous one is running or queued.
@@ -17,7 +18,7 @@ type callQueue struct {
 	s *mpreg.Server
 }
 
-func (l callQueue) queued() int64 { return testkit.Status(l.t, l.s).Queued }
+func (l callQueue) queued() int64 { return nodetest.Status(l.t, l.s).Queued }
 
 func (l callQueue) call(ctx context.Context, fn string) <-chan testkit.Outcome[string] {
 	l.t.Helper()
@@ -30,7 +31,7 @@ func (l callQueue) call(ctx context.Context, fn string) <-chan testkit.Outcome[s
 func (l callQueue) rejected(fn, limit string, most int64) {
 	l.t.Helper()
 	_, err := l.s.Client().Call(l.t.Context(), fn)
-	e := testkit.AsError(l.t, err)
+	e := nodetest.AsError(l.t, err)
 	if e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != limit || e.Details["max"] != most {
 		l.t.Errorf("got %v %v", e, e.Details)
 	}
@@ -40,7 +41,7 @@ func (l callQueue) rejected(fn, limit string, most int64) {
 // refused, and so is one beyond the bound of the connection; they surely did not start. One that is canceled
 // gives its place up.
 func TestWorkerQueue(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxInFlightPerLink: 2})
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlightPerLink: 2})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"one","max_concurrent":1},{"fun":"f"}`)
 	l := callQueue{t, s}
 	first := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "one") })
@@ -53,7 +54,7 @@ func TestWorkerQueue(t *testing.T) {
 	canceled := l.call(ctx, "one")
 	l.rejected("one", "max_concurrent", 1)
 	cancel()
-	if e := testkit.AsError(t, testkit.Within(t, "the canceled call", canceled).Err); e.Code != mpreg.Canceled {
+	if e := nodetest.AsError(t, testkit.Within(t, "the canceled call", canceled).Err); e.Code != mpreg.Canceled {
 		t.Errorf("canceled: %v", e)
 	}
 	other := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
@@ -76,7 +77,7 @@ func TestWorkerQueue(t *testing.T) {
 // takes more than before. If the last worker leaves, the call ends.
 func TestWorkerQueueMoves(t *testing.T) {
 	const one, two = `{"fun":"f","max_concurrent":1}`, `{"fun":"f","max_concurrent":2}`
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w, l := testkit.RegisterWorker(t, s.URL(), one), callQueue{t, s}
 	testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
 	w.NextCall()
@@ -92,7 +93,7 @@ func TestWorkerQueueMoves(t *testing.T) {
 			t.Errorf("%s: %d calls still wait, after %s", more.name, n, text)
 		}
 		testkit.Must(t, to.Close())
-		if e := testkit.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
+		if e := nodetest.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("%s: %v", more.name, e)
 		}
 	}
@@ -101,7 +102,7 @@ func TestWorkerQueueMoves(t *testing.T) {
 	last.NextCall()
 	result := l.call(t.Context(), "f")
 	testkit.Must(t, last.Close())
-	if e := testkit.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.NotFound || e.Executed != mpreg.ExecutedNo {
+	if e := nodetest.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.NotFound || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("without a worker: %v", e)
 	}
 }
@@ -122,7 +123,7 @@ func TestWorkerDeclinesCall(t *testing.T) {
 		"another word": {`"executed":"maybe","error":{"code":1012,"message":"no route"}`, mpreg.Unavailable, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{})
+			s := nodetest.Serve(t, mpreg.Config{})
 			w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 			refuse := func(w testkit.Worker) {
 				w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, w.NextCall().U, test.failure))
@@ -136,7 +137,7 @@ func TestWorkerDeclinesCall(t *testing.T) {
 			if test.again || test.code == mpreg.InvalidArgument {
 				want = mpreg.ExecutedNo
 			}
-			if e := testkit.AsError(t, testkit.Within(t, "the refusal", alone).Err); e.Code != test.code || e.Executed != want {
+			if e := nodetest.AsError(t, testkit.Within(t, "the refusal", alone).Err); e.Code != test.code || e.Executed != want {
 				t.Errorf("alone: got %v", e)
 			}
 			if !test.again {

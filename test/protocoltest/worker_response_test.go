@@ -12,14 +12,15 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkerErrors: a worker's error keeps its message, and its code if it is a
 // valid one. The worker can't deny that the function ran.
 func TestWorkerErrors(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{Name: "n"})
+	s := nodetest.Serve(t, mpreg.Config{Name: "n"})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for _, test := range []struct {
 		failure string
 		want    mpreg.Error
@@ -35,7 +36,7 @@ func TestWorkerErrors(t *testing.T) {
 	} {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		w.RespondError(w.NextCall(), test.failure)
-		got := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
+		got := nodetest.AsError(t, testkit.Within(t, "the result", result).Err)
 		test.want.Command, test.want.Function, test.want.Node, test.want.Executed = "f", "f", "n", mpreg.ExecutedYes
 		if diff := cmp.Diff(describeError(&test.want), describeError(got)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", test.failure, diff)
@@ -51,9 +52,9 @@ func describeError(e *mpreg.Error) string {
 // TestWorkerBadResponses: the worker gets an error, its call fails, and its
 // link stays open.
 func TestWorkerBadResponses(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 10_000})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 10_000})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	for _, test := range []struct {
 		answer string // with %s for the u
 		code   mpreg.Code
@@ -66,7 +67,7 @@ func TestWorkerBadResponses(t *testing.T) {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		j := w.NextCall()
 		w.Send(fmt.Sprintf(test.answer, j.U))
-		e := testkit.AsError(t, testkit.Within(t, "the result", result).Err)
+		e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err)
 		if e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != mpreg.ExecutedYes {
 			t.Errorf("got %v", e)
 		}
@@ -80,14 +81,14 @@ func TestWorkerBadResponses(t *testing.T) {
 // TestWorkerArguments: a call with arguments that JSON can't carry does not
 // start.
 func TestWorkerArguments(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	testkit.Must(t, s.Register("forge", func() mpreg.Value { return codec.Raw(codec.JSON{}, []byte(`1],"u":"w9","x":[2`)) }))
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	r := mpreg.NewRequest()
 	r.Add("f", r.Add("forge"))
 	_, err := c.Do(t.Context(), r)
-	if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Command != "f" {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Command != "f" {
 		t.Errorf("got %v", err)
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
@@ -96,14 +97,14 @@ func TestWorkerArguments(t *testing.T) {
 // TestWorkerCanceled: if a caller gives up, its worker is told. An answer that
 // comes all the same does no harm.
 func TestWorkerCanceled(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	ctx, cancel := context.WithCancel(t.Context())
 	result := testkit.Later(func() (mpreg.Value, error) { return c.Call(ctx, "f") })
 	j := w.NextCall()
 	cancel()
-	if e := testkit.AsError(t, testkit.Within(t, "the result", result).Err); !errors.Is(e, context.Canceled) || e.Executed != mpreg.ExecutedMaybe {
+	if e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err); !errors.Is(e, context.Canceled) || e.Executed != mpreg.ExecutedMaybe {
 		t.Errorf("got %v", e)
 	}
 	if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {

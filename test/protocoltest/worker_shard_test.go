@@ -7,6 +7,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkerShard checks that a call of a fan-out names its shard, which is also its last loc,
@@ -24,10 +25,10 @@ func TestWorkerShard(t *testing.T) {
 		"interceptor": {mpreg.WithInterceptors(addLoc)},
 	} {
 		t.Run(name, func(t *testing.T) {
-			local := testkit.Serve(t, mpreg.Config{}, options...)
+			local := nodetest.Serve(t, mpreg.Config{}, options...)
 			w := testkit.RegisterWorker(t, local.URL(), `{"fun":"f","locs":["shard=0","shard=1","v2","zone=a"]}`)
-			remote := testkit.Serve(t, mpreg.Config{Peers: []string{local.URL()}}, options...)
-			testkit.Acquainted(t, local, remote)
+			remote := nodetest.Serve(t, mpreg.Config{Peers: []string{local.URL()}}, options...)
+			nodetest.Acquainted(t, local, remote)
 			for name, refine := range map[string]func(*mpreg.Command) *mpreg.Command{
 				"alone":       func(c *mpreg.Command) *mpreg.Command { return c },
 				"with locs":   func(c *mpreg.Command) *mpreg.Command { return c.At("shard=0", "v2") },

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkerSignature: a declaration is shown on every node, and changes nothing about calls.
@@ -19,12 +20,12 @@ func TestWorkerSignature(t *testing.T) {
 		box       = `{"properties":{"side":{"type":"integer"}},"title":"box","type":"object"}`
 		k, exact  = `{"default":5,"title":"k","type":"integer"}`, `{"default":false,"title":"exact","type":"boolean"}`
 	)
-	home := testkit.Serve(t, mpreg.Config{})
-	entry := testkit.Serve(t, mpreg.Config{Peers: []string{home.URL()}})
+	home := nodetest.Serve(t, mpreg.Config{})
+	entry := nodetest.Serve(t, mpreg.Config{Peers: []string{home.URL()}})
 	w := testkit.RegisterWorker(t, home.URL(), `{"fun":"broken","signature":7,"schema":{"params":[{"type":"int"}]}},{"fun":"f","signature":"`+signature+`","schema":{"params":[`+
 		`{"$ref":"#/$defs/Box","title":"box","$defs":{"Box":{"title":"Box","type":"object","properties":{"side":{"type":"integer"}}}}},`+k+`,`+exact+`],`+
 		`"keywords":{"type":"object","properties":{"box":{},"k":{}}},"result":{"type":"integer"}}}`)
-	testkit.Acquainted(t, entry, home)
+	nodetest.Acquainted(t, entry, home)
 	for _, s := range []*mpreg.Server{home, entry} {
 		list, err := mpreg.Call[json.RawMessage](t.Context(), s.Client(), "mpreg.describe", "f")
 		if want := `"params":[` + box + "," + k + "," + exact + `]`; err != nil || !strings.Contains(string(list), want) || !strings.Contains(string(list), `"worker":true`) {

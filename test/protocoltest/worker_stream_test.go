@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // reader reads a stream in another goroutine. It asks for an item when the test reads one.
@@ -32,9 +33,9 @@ func reader(t *testing.T, c *mpreg.Client) (items <-chan testkit.Outcome[int]) {
 // TestWorkerStream: the caller gets the items of a worker while its function runs, in this process and over a
 // link. An empty stream has no item, and a function that returns one result is a stream of it.
 func TestWorkerStream(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	for name, c := range map[string]*mpreg.Client{"here": s.Client(), "over a link": testkit.Connect(t, s.URL())} {
+	for name, c := range map[string]*mpreg.Client{"here": s.Client(), "over a link": nodetest.Connect(t, s.URL())} {
 		t.Run(name, func(t *testing.T) {
 			items := reader(t, c)
 			j := w.NextCall()
@@ -99,7 +100,7 @@ func TestWorkerStreamFails(t *testing.T) {
 		}, mpreg.Internal, "malformed"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := testkit.Serve(t, mpreg.Config{})
+			s := nodetest.Serve(t, mpreg.Config{})
 			w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
 			testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`) // which must not get the call: the caller has an item
 			items := reader(t, s.Client())
@@ -113,7 +114,7 @@ func TestWorkerStreamFails(t *testing.T) {
 				if got.Err == nil {
 					continue
 				}
-				if e := testkit.AsError(t, got.Err); e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed == mpreg.ExecutedNo {
+				if e := nodetest.AsError(t, got.Err); e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed == mpreg.ExecutedNo {
 					t.Errorf("got %v", e)
 				}
 				return
@@ -125,10 +126,10 @@ func TestWorkerStreamFails(t *testing.T) {
 
 // TestWorkerStreamAbandoned: if the caller takes no more items, the worker is told.
 func TestWorkerStreamAbandoned(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	left := testkit.Later(func() (int, error) {
-		for n, err := range mpreg.Stream[int](t.Context(), testkit.Connect(t, s.URL()), "f") {
+		for n, err := range mpreg.Stream[int](t.Context(), nodetest.Connect(t, s.URL()), "f") {
 			return n, err
 		}
 		return 0, errors.New("there was no item")

@@ -13,14 +13,15 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestWorkerCall: a worker gets a call as its caller made it, and the caller
 // gets the answer of the worker, byte for byte.
 func TestWorkerCall(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["gpu","v2"],"doc":"Weighs."}`)
-	c := testkit.Connect(t, s.URL()).With(mpreg.At("gpu"), mpreg.Header("tenant", "blue"))
+	c := nodetest.Connect(t, s.URL()).With(mpreg.At("gpu"), mpreg.Header("tenant", "blue"))
 	result := testkit.Later(func() (mpreg.Value, error) {
 		return c.Call(t.Context(), "f", 1, []any{1.5, nil}, mpreg.Kwargs{"lr": 0.5})
 	})
@@ -40,7 +41,7 @@ func TestWorkerCall(t *testing.T) {
 // its own functions and of others. Answers have the kind of message that the
 // HELLO had.
 func TestWorkerCallFromJSON(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"double"}`)
 	w.Send(`{"role":"rpc","u":"w1","cmds":[{"name":"a","fun":"echo","args":[4]},{"name":"b","fun":"double","args":["a"]},{"name":"c","fun":"echos","args":["b","b"]}]}`)
 	j := w.NextCall()
@@ -62,10 +63,10 @@ func TestWorkerCallFromJSON(t *testing.T) {
 // TestWorkerIsListed: other nodes and clients see its functions as the node's
 // own.
 func TestWorkerIsListed(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("f", func() {}))
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","locs":["v2","gpu","v2"],"idempotent":true,"doc":"Weighs."}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	described, err := mpreg.Call[[]mpreg.Description](t.Context(), c, "mpreg.describe", "f")
 	testkit.Must(t, err)
 	if len(described) != 2 {
@@ -89,7 +90,7 @@ func TestWorkerIsListed(t *testing.T) {
 // function that is offered again is not listed twice, and may make another
 // promise.
 func TestWorkerHellosAdd(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"},{"fun":"f","locs":["a"]},{"fun":"f"}`)
 	w.Exchange(`{"what":"HELLO","cluster_id":"default-cluster","funs":["f","g"],"locs":["a"]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null}`)
@@ -118,7 +119,7 @@ func TestWorkerHellosAdd(t *testing.T) {
 // TestWorkerHelloRejected: if a HELLO is refused, none of its functions are
 // offered, and the link stays open.
 func TestWorkerHelloRejected(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	testkit.Must(t, s.Register("mine", func() {}, "b", "a"))
 	many := make([]string, 1024)
 	for i := range many {
@@ -160,7 +161,7 @@ func TestWorkerHelloRejected(t *testing.T) {
 // TestWorkerCatalogBound: the functions of workers leave room for those of the
 // program in the message in which the node tells others what it offers.
 func TestWorkerCatalogBound(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
+	s := nodetest.Serve(t, mpreg.Config{MaxMessageBytes: 4096})
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	w.Notify(`{"what":"HELLO","offers":[{"fun":"f","doc":"` + strings.Repeat("x", 2048) + `"}]}`)
 	a := w.Rejection()
@@ -173,7 +174,7 @@ func TestWorkerCatalogBound(t *testing.T) {
 // TestWorkerMessageMalformed: a worker that sends garbage gets an error, with
 // the message's u if that can be read.
 func TestWorkerMessageMalformed(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
 	for _, test := range []struct{ message, role, u, says string }{
 		{`{"role":"server","u":"1","server":[]}`, "server-response", "1", "must be an object, not a list"},
@@ -196,13 +197,13 @@ func TestWorkerMessageMalformed(t *testing.T) {
 	w.Register(`{"fun":"f"}`)
 	w.Send(`{"role":"internal-answer","u":"w1","answer":1}`)
 	w.Alive()
-	roundTrip(w, testkit.Connect(t, s.URL()), "f") // its u is w1 all the same
+	roundTrip(w, nodetest.Connect(t, s.URL()), "f") // its u is w1 all the same
 }
 
 // TestWorkerOfAnotherCluster: the worker gets an error, its link is closed, and
 // all that it had offered before is gone.
 func TestWorkerOfAnotherCluster(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{ClusterID: "blue"})
+	s := nodetest.Serve(t, mpreg.Config{ClusterID: "blue"})
 	for name, notice := range map[string]string{
 		"another": `{"what":"HELLO","cluster_id":"red","funs":["f"]}`,
 		"none":    `{"what":"HELLO","funs":["f"]}`,
@@ -227,7 +228,7 @@ func TestWorkerOfAnotherCluster(t *testing.T) {
 // TestWorkerNeedsNodeIdentity: if a node authenticates its callers, only those
 // with the identity of a node may offer functions that others call.
 func TestWorkerNeedsNodeIdentity(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		return mpreg.Identity{Name: c.Token, Node: c.Token == "worker"}, nil
 	}))
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
@@ -249,13 +250,13 @@ func TestWorkerNeedsNodeIdentity(t *testing.T) {
 		}
 	}
 	w.Register(`{"fun":"f"}`)
-	roundTrip(w, testkit.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
+	roundTrip(w, nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")), "f")
 }
 
 // TestWorkerAndRegister: functions of the program and those of workers are
 // separate.
 func TestWorkerAndRegister(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
 	err := s.Register("f", func() {})
 	if err == nil || err.Error() != `mpreg: registering "f": already registered by a worker without locs` {
@@ -285,7 +286,7 @@ func TestWorkerHooks(t *testing.T) {
 			return next(ctx, inv)
 		}
 	}
-	s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(watches),
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(watches),
 		mpreg.WithAuthorizer(func(ctx context.Context, inv *mpreg.Invocation) error {
 			if len(inv.Args) > 1 {
 				return errors.New("one argument is enough")
@@ -293,9 +294,9 @@ func TestWorkerHooks(t *testing.T) {
 			return nil
 		}))
 	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	_, err := c.Call(t.Context(), "f", 1, 2)
-	if e := testkit.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("got %v", err)
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
@@ -313,7 +314,7 @@ func TestWorkerExecutionSurvivesInterceptorError(t *testing.T) {
 		mpreg.ExecutedMaybe: mpreg.ExecutedMaybe,
 		mpreg.ExecutedYes:   mpreg.ExecutedYes,
 	} {
-		s := testkit.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 				if _, err := next(ctx, inv); err != nil {
 					return mpreg.Value{}, err
@@ -322,10 +323,10 @@ func TestWorkerExecutionSurvivesInterceptorError(t *testing.T) {
 			}
 		}))
 		w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-		c := testkit.Connect(t, s.URL())
+		c := nodetest.Connect(t, s.URL())
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		w.Respond(w.NextCall(), `1`)
-		if e := testkit.AsError(t, testkit.Within(t, "the result", result).Err); e.Code != mpreg.Unavailable || e.Executed != want {
+		if e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err); e.Code != mpreg.Unavailable || e.Executed != want {
 			t.Errorf("it said %q: got %v", said, e)
 		}
 	}
@@ -335,9 +336,9 @@ func TestWorkerExecutionSurvivesInterceptorError(t *testing.T) {
 // connection over a large call. That call says so, and does not cost the cluster the next worker.
 // Another call that the worker ran goes to the next worker, as after any loss.
 func TestWorkerFindsCallTooLarge(t *testing.T) {
-	s := testkit.Serve(t, mpreg.Config{})
+	s := nodetest.Serve(t, mpreg.Config{})
 	first := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","idempotent":true}`)
-	c := testkit.Connect(t, s.URL())
+	c := nodetest.Connect(t, s.URL())
 	small := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", "small") })
 	first.NextCall()
 	large := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f", strings.Repeat("x", 100_000)) })

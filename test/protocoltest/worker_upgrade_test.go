@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // keywordWorker connects a worker whose function f accepts only the given keyword, and rejects other
@@ -44,7 +45,7 @@ func keywordWorker(t *testing.T, s *mpreg.Server, keyword string, calls *atomic.
 // same node and on others.
 func TestNewKeywordReachesUpgradedWorker(t *testing.T) {
 	var calls atomic.Int64
-	nodes := testkit.Trio(t, func(int, *mpreg.Server) {})
+	nodes := nodetest.Trio(t, func(int, *mpreg.Server) {})
 	for range 6 {
 		keywordWorker(t, nodes[0], "old", &calls)
 	}
@@ -67,7 +68,7 @@ func TestNewKeywordReachesUpgradedWorker(t *testing.T) {
 	if _, err := client.Call(t.Context(), "f", mpreg.Kwargs{"typo": 1}); !errors.Is(err, mpreg.InvalidArgument) || calls.Load() != 9 {
 		t.Errorf("got %v after %d attempts, want one per worker", err, calls.Load())
 	}
-	if left := testkit.Status(t, nodes[0]).RetryBudget; left != 100 {
+	if left := nodetest.Status(t, nodes[0]).RetryBudget; left != 100 {
 		t.Errorf("%d retries are left, want 100", left)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -95,7 +96,7 @@ func TestWorkerItemsAreCharged(t *testing.T) {
 			other := cluster.Client()
 			large := strings.Repeat("x", 4*size)
 			_, err := other.Call(t.Context(), "echo", large)
-			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted {
 				t.Errorf("beside a paused stream: got %v", e)
 			}
 			c.readToEnd(count - 1)
@@ -184,7 +185,7 @@ func TestWorkerCredit(t *testing.T) {
 				roundTrip(w, client, "f")
 
 				got := beyond()
-				e := testkit.AsError(t, got.Err)
+				e := nodetest.AsError(t, got.Err)
 				if got.Value != fit || e.Code != mpreg.Internal || !strings.Contains(e.Message, "flow control window") {
 					t.Errorf("beyond a credit of %d items: got %d and %v", fit, got.Value, e)
 				}
@@ -219,7 +220,7 @@ func TestCanceledStreamThatHasEnded(t *testing.T) {
 			w.EndStream(call, items)
 			synctest.Wait()
 			cancel()
-			if e := testkit.AsError(t, result().Err); e.Code != mpreg.Canceled {
+			if e := nodetest.AsError(t, result().Err); e.Code != mpreg.Canceled {
 				t.Errorf("got %v", e)
 			}
 			bytesBefore(w.Socket, `"role":"cancel"`) // skips acks

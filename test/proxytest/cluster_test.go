@@ -18,6 +18,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -108,7 +109,7 @@ func (c *cluster) awaitMembers(t *testing.T) {
 func (c *cluster) start(t *testing.T, n *node) {
 	t.Helper()
 	n.log, n.release = &testkit.Journal{All: true}, make(chan struct{})
-	s := testkit.NewServer(t, n.config, mpreg.WithLogger(n.log.Logger()))
+	s := nodetest.NewServer(t, n.config, mpreg.WithLogger(n.log.Logger()))
 	c.register(s, n.release)
 	s.HandlePublic("/id", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, s.ID()) }))
 	s.HandlePublic("/crash/{id}", http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -20,6 +20,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // proxy is a running load balancer.
@@ -224,6 +225,6 @@ func (p *proxy) connect(t *testing.T, opts ...mpreg.ClientOption) *mpreg.Client 
 		}
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	return testkit.Connect(t, "wss://"+p.address,
+	return nodetest.Connect(t, "wss://"+p.address,
 		append(opts, mpreg.WithTLS(p.tls), mpreg.WithToken(token), mpreg.WithDialer(dial))...)
 }

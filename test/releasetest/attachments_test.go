@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestAttachments checks that the nodes and Go clients of early releases, which drop unknown CBOR tags, never
@@ -24,7 +25,7 @@ func TestAttachments(t *testing.T) {
 	const kind = "[]interface {} [[1.5 2.5] 19.9 " + id + "]"
 	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
-		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}, KeepBytes: 1})
+		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}, KeepBytes: 1})
 		dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}}
 		if got := testkit.Dial(t, released.url, dialer).Subprotocol(); got != "mpreg" {
 			t.Errorf("the released node selected %q", got)
@@ -57,7 +58,7 @@ func TestAttachments(t *testing.T) {
 		s.MustRegister("keep", func(v mpreg.Value) mpreg.Value { return v })
 		s.MustRegister("show", func(x any) string { return fmt.Sprintf("%T %v", x, x) })
 		for _, url := range []string{released.url, s.URL()} {
-			client := testkit.Connect(t, url, mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			client := nodetest.Connect(t, url, mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 			own := codec.Raw(codec.CBOR{}, tagged)
 			for _, function := range []string{"same", "keep"} {
 				if got, err := client.Call(t.Context(), function, own); err != nil || !bytes.Equal(got.Bytes(), tagged) {

@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/evolvepb/newpb"
 	"github.com/mpreg/mpreg/internal/testkit/evolvepb/oldpb"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/mpregproto"
 )
@@ -24,12 +25,12 @@ import (
 // calls to each other.
 func beside(t *testing.T, released *node, functions map[string]any) *mpreg.Server {
 	t.Helper()
-	s := testkit.NewServer(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
+	s := nodetest.NewServer(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 	s.MustRegister("present", func() {})
 	for name, fn := range functions {
 		s.MustRegister(name, fn)
 	}
-	testkit.Run(t, s)
+	nodetest.Run(t, s)
 	for url, function := range map[string]string{released.url: "present", s.URL(): "seen"} {
 		_, err := quietClient(t, url).With(mpreg.WaitForRoute()).Call(t.Context(), function)
 		testkit.Must(t, err)
@@ -40,7 +41,7 @@ func beside(t *testing.T, released *node, functions map[string]any) *mpreg.Serve
 // quietClient returns a client that sends every call to the node at url.
 func quietClient(t *testing.T, url string) *mpreg.Client {
 	t.Helper()
-	return testkit.Connect(t, url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WithoutDiscovery(), mpreg.Timeout(patience))
+	return nodetest.Connect(t, url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WithoutDiscovery(), mpreg.Timeout(patience))
 }
 
 func binaryClient(t *testing.T, url string) *mpreg.Client {
@@ -50,7 +51,7 @@ func binaryClient(t *testing.T, url string) *mpreg.Client {
 
 func wantMissingCodec(t *testing.T, what string, err error) {
 	t.Helper()
-	e := testkit.AsError(t, err)
+	e := nodetest.AsError(t, err)
 	recognized := wire.LacksDecoder(&rpcerr.Error{Message: e.Message}) && strings.Contains(e.Message, `"cbor+protobuf"`)
 	if e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || !recognized {
 		t.Errorf("%s: got %v with executed=%v, want a missing codec", what, err, e.Executed)
@@ -126,10 +127,10 @@ func TestBinaryInputStream(t *testing.T) {
 // of the CLI saved their description.
 func TestCheckBinary(t *testing.T) {
 	eachRecentRelease(t, func(t *testing.T, old, today *version) {
-		before := testkit.Serve(t, mpreg.Config{Name: "node"})
+		before := nodetest.Serve(t, mpreg.Config{Name: "node"})
 		before.MustRegister("renamed", func(*oldpb.Renamed) {})
 		before.MustRegister("renumbered", func(*oldpb.Renumbered) {})
-		after := testkit.Serve(t, mpreg.Config{Name: "node"})
+		after := nodetest.Serve(t, mpreg.Config{Name: "node"})
 		after.MustRegister("renamed", func(*newpb.Renamed) {})
 		after.MustRegister("renumbered", func(*newpb.Renumbered) {})
 		for _, saver := range []*version{old, today} {

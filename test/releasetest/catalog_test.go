@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCatalogChanges checks that a node follows more changes of another version's catalog than fit into a body, and one
@@ -17,7 +18,7 @@ func TestCatalogChanges(t *testing.T) {
 		bothWays(t, old, today, func(t *testing.T, v, other *version) {
 			owner := serve(t, v, "owner", settings{})
 			peer := serve(t, other, "peer", settings{peers: []*node{owner}})
-			client := testkit.Connect(t, peer.url, mpreg.Timeout(patience))
+			client := nodetest.Connect(t, peer.url, mpreg.Timeout(patience))
 			worker := testkit.RegisterWorker(t, owner.url, `{"fun":"first"}`)
 			awaitListed := func(name string) {
 				testkit.Eventually(t, "the peer lists "+name, func() bool {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestChains checks that commands that today's nodes would send together also work if either the coordinator or
@@ -12,10 +13,10 @@ import (
 func TestChains(t *testing.T) {
 	eachRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
-		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
+		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 		s.MustRegister("plus", func(a, b int) int { return a + b })
 		for function, coordinator := range map[string]string{"add": s.URL(), "plus": released.url} {
-			client := testkit.Connect(t, coordinator, mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			client := nodetest.Connect(t, coordinator, mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 			r := mpreg.NewRequest()
 			last := r.Add(function, r.Add(function, r.Add(function, 1, 2), 3), 4)
 			response, err := client.Do(t.Context(), r)
@@ -25,7 +26,7 @@ func TestChains(t *testing.T) {
 			}
 			r.Add(function, last, "five").Named("culprit")
 			_, err = client.Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Command != "culprit" || e.Executed != mpreg.ExecutedNo {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Command != "culprit" || e.Executed != mpreg.ExecutedNo {
 				t.Errorf("%s: got %v", function, err)
 			}
 			testkit.Must(t, client.Close())

@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 type language struct {
@@ -67,10 +68,10 @@ func TestClientLibraries(t *testing.T) {
 			restarting, restart := context.WithCancel(t.Context())
 			defer restart()
 			b := scriptServer(t, mpreg.Config{Name: "b"}, restart)
-			testkit.Run(t, b)
+			nodetest.Run(t, b)
 			a := scriptServer(t, mpreg.Config{Name: "a", Peers: []string{b.URL()}}, restart)
-			stop := testkit.Run(t, a)
-			testkit.Acquainted(t, a, b)
+			stop := nodetest.Run(t, a)
+			nodetest.Acquainted(t, a, b)
 			stopped := make(chan error, 1)
 			context.AfterFunc(restarting, func() { stopped <- stop() })
 
@@ -89,7 +90,7 @@ func TestClientLibraries(t *testing.T) {
 // scriptServer returns a node with the functions that the client test script calls.
 func scriptServer(t *testing.T, cfg mpreg.Config, restart func()) *mpreg.Server {
 	t.Helper()
-	s := testkit.NewServer(t, cfg, mpreg.WithToken("node"),
+	s := nodetest.NewServer(t, cfg, mpreg.WithToken("node"),
 		mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 			return mpreg.Identity{Name: c.Token, Node: c.Token == "node", Worker: c.Token == "worker"}, nil
 		}))
@@ -127,15 +128,15 @@ func TestSupervisedWorkers(t *testing.T) {
 	eachLaterRelease(t, func(t *testing.T, old, today *version) {
 		eachLibrary(t, old, today, func(t *testing.T, l language, library *version) {
 			entry := serve(t, old, "entry", settings{})
-			s := testkit.NewServer(t, mpreg.Config{Peers: []string{entry.url}})
+			s := nodetest.NewServer(t, mpreg.Config{Peers: []string{entry.url}})
 			args := l.script(t, old, library, "worker")
 			testkit.Must(t, s.Supervise(1, func() *exec.Cmd {
 				cmd := exec.Command("env", args...)
 				cmd.Env = environ()
 				return cmd
 			}, "pool"))
-			stop := testkit.Run(t, s)
-			client := testkit.Connect(t, entry.url, mpreg.Timeout(patience))
+			stop := nodetest.Run(t, s)
+			client := nodetest.Connect(t, entry.url, mpreg.Timeout(patience))
 
 			for _, loc := range []string{"small", "large"} {
 				got, err := mpreg.Call[string](t.Context(), client.With(mpreg.At(loc, "pool"), mpreg.WaitForRoute()), l.name+"_size")
@@ -155,7 +156,7 @@ func TestSupervisedWorkers(t *testing.T) {
 				t.Errorf("got %d items, want %d", next, items)
 			}
 			_, err := s.Client().Call(t.Context(), l.name+"_busy")
-			if e := testkit.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo {
 				t.Errorf("busy worker: got %v", e)
 			}
 			testkit.Must(t, stop())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestDefinitions calls and checks a released node's functions through definitions, directly and
@@ -34,7 +35,7 @@ func TestDefinitions(t *testing.T) {
 		a := serve(t, old, "old-node", settings{})
 		b := serve(t, today, "new-node", settings{peers: []*node{a}})
 		for _, entry := range []*node{a, b} {
-			c, ctx := testkit.Connect(t, entry.url, mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience)), t.Context()
+			c, ctx := nodetest.Connect(t, entry.url, mpreg.WaitForRoute(), mpreg.Timeout(testkit.Patience)), t.Context()
 			_, err := c.With(mpreg.At("new-node")).Call(ctx, "seen")
 			testkit.Must(t, err)
 			c = c.With(mpreg.At("old-node"))
@@ -49,7 +50,7 @@ func TestDefinitions(t *testing.T) {
 				t.Errorf("same: %+v, %v", got, err)
 			}
 			testkit.Must(t, errors.Join(train.Check(ctx, c), blob.Check(ctx, c), same.Check(ctx, c)))
-			if e := testkit.AsError(t, add.Check(ctx, c)); e.Node != "old-node" || e.Details["field"] != "args[1]" {
+			if e := nodetest.AsError(t, add.Check(ctx, c)); e.Node != "old-node" || e.Details["field"] != "args[1]" {
 				t.Errorf("add: %v", e)
 			}
 			testkit.Must(t, c.Close())
@@ -78,7 +79,7 @@ func TestSavedFunctions(t *testing.T) {
 			}
 		}
 
-		changed := testkit.Serve(t, mpreg.Config{Name: "node", Resources: []string{"node"}})
+		changed := nodetest.Serve(t, mpreg.Config{Name: "node", Resources: []string{"node"}})
 		changed.MustRegister("add", func(string, int) int { return 0 })
 		out, _, status := script{t, today, changed.URL()}.command("", "check", file)
 		if status != 1 || !strings.Contains(out, "args[0]: callers may send an integer, but the function takes a string") {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 var errSoldOut = errors.New("sold out")
@@ -25,13 +26,13 @@ func TestRegisteredErrors(t *testing.T) {
 	want := stockError{"tea", 1<<64 - 1}
 	eachRelease(t, func(t *testing.T, old, _ *version) {
 		relay := serve(t, old, "old-1", settings{})
-		s := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{relay.url}})
+		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{relay.url}})
 		s.MustRegister("order", func() error { return errors.Join(&want, errSoldOut) })
-		client := testkit.Connect(t, relay.url, mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+		client := nodetest.Connect(t, relay.url, mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 
 		_, err := client.Call(t.Context(), "order")
 		if got, ok := errors.AsType[*stockError](err); !ok || *got != want || !errors.Is(err, errSoldOut) {
-			t.Errorf("got %v with the details %v", err, testkit.AsError(t, err).Details)
+			t.Errorf("got %v with the details %v", err, nodetest.AsError(t, err).Details)
 		}
 		if _, err = client.Call(t.Context(), "coded"); !errors.Is(err, mpreg.Errorf(2001, "a sentinel")) {
 			t.Errorf("got %v, want code 2001", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestFanOutRejected checks that a node of an early release rejects for_each and require_shards, in both
@@ -23,7 +24,7 @@ import (
 func TestFanOutRejected(t *testing.T) {
 	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		n := serve(t, old, "old-1", settings{})
-		client := testkit.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
+		client := nodetest.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
 		for name, build := range map[string]func(r *mpreg.Request){
 			"for_each":                func(r *mpreg.Request) { r.Add("tick", r.Add("echos", r.Add("tick")).Each()) },
 			"require_shards":          func(r *mpreg.Request) { r.Add("tick", r.Add("tick")).AtEach("old-1").RequireShards(1) },
@@ -32,7 +33,7 @@ func TestFanOutRejected(t *testing.T) {
 			r := mpreg.NewRequest()
 			build(r)
 			_, err := client.Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
 				t.Errorf("%s: %v", name, err)
 			}
 			message, err := r.MarshalJSON()
@@ -56,9 +57,9 @@ func shardedCluster(t *testing.T, old *version) (coordinator *mpreg.Server, node
 	for i := range 3 {
 		nodes = append(nodes, serve(t, old, fmt.Sprint("old-", i), settings{peers: nodes, locs: fmt.Sprint(",shard=", i)}))
 	}
-	coordinator = testkit.Serve(t, mpreg.Config{Name: "coordinator", Peers: strings.Split(urls(nodes...), ",")})
+	coordinator = nodetest.Serve(t, mpreg.Config{Name: "coordinator", Peers: strings.Split(urls(nodes...), ",")})
 	for _, url := range append(strings.Split(urls(nodes...), ","), coordinator.URL()) {
-		client := testkit.Connect(t, url, mpreg.WaitForRoute(), mpreg.Timeout(patience))
+		client := nodetest.Connect(t, url, mpreg.WaitForRoute(), mpreg.Timeout(patience))
 		for _, n := range nodes {
 			_, err := client.With(mpreg.At(n.name)).Call(t.Context(), "seen")
 			testkit.Must(t, err)
@@ -75,7 +76,7 @@ func TestFanOutOnReleasedNodes(t *testing.T) {
 		coordinator, _ := shardedCluster(t, old)
 		for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 			t.Run(c.Name(), func(t *testing.T) {
-				client := testkit.Connect(t, coordinator.URL(), mpreg.WithCodec(c), mpreg.Timeout(patience))
+				client := nodetest.Connect(t, coordinator.URL(), mpreg.WithCodec(c), mpreg.Timeout(patience))
 				checkSmallElements(t, client)
 				checkLargeElements(t, coordinator, client)
 			})
@@ -92,7 +93,7 @@ func TestFanOutByReleasedCoordinator(t *testing.T) {
 		coordinator.awaitRoutes(nodes...)
 		for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 			t.Run(c.Name(), func(t *testing.T) {
-				checkSmallElements(t, testkit.Connect(t, coordinator.url, mpreg.WithCodec(c), mpreg.WithoutDiscovery(), mpreg.Timeout(patience)))
+				checkSmallElements(t, nodetest.Connect(t, coordinator.url, mpreg.WithCodec(c), mpreg.WithoutDiscovery(), mpreg.Timeout(patience)))
 			})
 		}
 	})
@@ -138,10 +139,10 @@ func checkLargeElements(t *testing.T, coordinator *mpreg.Server, client *mpreg.C
 	asList := r.Add("digests", blobs).At("old-2")
 	ofShards := r.Add("digests", r.Add("blob", sizes[0]).AtEach("shard=*")).At("old-1")
 	atShards := r.Add("digest", r.Add("blob", sizes[1]).At("old-2")).AtEach("shard=*")
-	before := testkit.Status(t, coordinator).LinkBytes.In
+	before := nodetest.Status(t, coordinator).LinkBytes.In
 	resp, err := client.Do(t.Context(), r)
 	testkit.Must(t, err)
-	if received := testkit.Status(t, coordinator).LinkBytes.In - before; received >= int64(sizes[0]) {
+	if received := nodetest.Status(t, coordinator).LinkBytes.In - before; received >= int64(sizes[0]) {
 		t.Errorf("the coordinator received %d bytes, so a large result did not stay on its node", received)
 	}
 	checkResult(t, resp, oneByOne, want)
@@ -188,7 +189,7 @@ func TestFanOutForReleasedClients(t *testing.T) {
 		testkit.Must(t, err)
 		testkit.Must(t, nodes[1].cmd.Process.Kill())
 		testkit.Eventually(t, "the coordinator knows that old-1 is dead", func() bool {
-			return testkit.StateAt(coordinator, victim.NodeID) == mpreg.MemberDead
+			return nodetest.StateAt(coordinator, victim.NodeID) == mpreg.MemberDead
 		})
 		check("[{old-0} {old-2}] [shard=1] true\n", `{"n":[3,3]}`)
 	})
@@ -213,7 +214,7 @@ func TestMissingShardsAmongReleasedNodes(t *testing.T) {
 		coordinator.MustRegister("later", func() {})
 		newcomer := serve(t, old, "old-3", settings{peers: nodes[:1]})
 		for _, n := range []*node{nodes[0], newcomer} { // one applies the changes, and the other pulls the catalog
-			_, err := testkit.Connect(t, n.url, mpreg.WaitForRoute(), mpreg.Timeout(patience)).Call(t.Context(), "later")
+			_, err := nodetest.Connect(t, n.url, mpreg.WaitForRoute(), mpreg.Timeout(patience)).Call(t.Context(), "later")
 			testkit.Must(t, err)
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestInputStreams checks that a call with an input stream is not executed if a node of an early release is
@@ -17,7 +17,7 @@ import (
 func TestInputStreams(t *testing.T) {
 	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
-		today := testkit.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
+		today := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 		var sums atomic.Int32
 		today.MustRegister("sum", func(in iter.Seq2[int, error], factor int) (sum int, err error) {
 			sums.Add(1)
@@ -30,7 +30,7 @@ func TestInputStreams(t *testing.T) {
 			return sum, nil
 		})
 		connect := func(url string) *mpreg.Client {
-			return testkit.Connect(t, url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			return nodetest.Connect(t, url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 		}
 		toReleased, toToday := connect(released.url), connect(today.URL())
 		unread := func(func(int, error) bool) { t.Error("the input was read") }
@@ -40,7 +40,7 @@ func TestInputStreams(t *testing.T) {
 			fn     string
 		}{{"entry", toReleased, "tick"}, {"relay", toReleased, "sum"}, {"provider", toToday, "tick"}} {
 			_, err := row.client.Call(t.Context(), row.fn, unread, 10)
-			e := testkit.AsError(t, err)
+			e := nodetest.AsError(t, err)
 			if e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, `"old-1" does not support input streams`) {
 				t.Errorf("a released %s: %v", row.role, err)
 			}

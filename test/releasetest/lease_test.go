@@ -6,6 +6,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestHandoverThroughRelay checks that a released node that drains hands a stored result to a coordinator that reaches it
@@ -13,10 +14,10 @@ import (
 func TestHandoverThroughRelay(t *testing.T) {
 	eachRecentRelease(t, func(t *testing.T, old, _ *version) {
 		const size = 200_000
-		relay := testkit.Serve(t, mpreg.Config{Name: "relay"})
+		relay := nodetest.Serve(t, mpreg.Config{Name: "relay"})
 		env := "MPREG_PORT=0\nMPREG_NAME=holder\nMPREG_UNREACHABLE=true\nMPREG_PEERS=" + relay.URL() + "\n"
 		holder := listening(start(t, env, old.program, "node"), "holder")
-		coordinator := testkit.Serve(t, mpreg.Config{Name: "coordinator", Unreachable: true, Peers: []string{relay.URL()}})
+		coordinator := nodetest.Serve(t, mpreg.Config{Name: "coordinator", Unreachable: true, Peers: []string{relay.URL()}})
 		stored, stopped := make(chan struct{}), make(chan struct{})
 		coordinator.MustRegister("pause", func(ctx context.Context) {
 			select {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestTop checks that each version's mpreg top reads both nodes and shows failing calls, whichever version relays or
@@ -17,7 +18,7 @@ func TestTop(t *testing.T) {
 			provider := serve(t, other, "provider", settings{})
 			entry := serveCommand(t, v, "entry", "--peers", provider.url)
 			entry.awaitRoutes(provider)
-			client := testkit.Connect(t, entry.url)
+			client := nodetest.Connect(t, entry.url)
 			ctx, cancel := context.WithCancel(t.Context())
 			var calls sync.WaitGroup
 			defer calls.Wait()

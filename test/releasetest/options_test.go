@@ -13,6 +13,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // TestCommandOptions checks that a node of the first release rejects command options
@@ -22,7 +23,7 @@ func TestCommandOptions(t *testing.T) {
 		released := serve(t, old, "old-1", settings{})
 		asked := serve(t, today, "new-1", settings{peers: []*node{released}})
 		client := func(n *node) *mpreg.Client {
-			return testkit.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+			return nodetest.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 		}
 		requests := map[string]func(r *mpreg.Request) *mpreg.Command{
 			"prefer":   func(r *mpreg.Request) *mpreg.Command { return r.Add("echo", 1).Prefer("old-1") },
@@ -35,7 +36,7 @@ func TestCommandOptions(t *testing.T) {
 			r := mpreg.NewRequest()
 			build(r)
 			_, err := client(released).Do(t.Context(), r)
-			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
 				t.Errorf("%s: %v", name, err)
 			}
 			message, err := r.MarshalJSON()
@@ -68,7 +69,7 @@ func TestKeyAffinity(t *testing.T) {
 		nodes := four(t, old, today)
 		placement := func(entry *node) (names []string) {
 			entry.awaitRoutes(slices.Collect(maps.Values(nodes))...)
-			client := testkit.Connect(t, entry.url, mpreg.Timeout(patience))
+			client := nodetest.Connect(t, entry.url, mpreg.Timeout(patience))
 			for key := range 32 {
 				ran, err := mpreg.Call[struct{ Node string }](t.Context(), client.With(mpreg.Key(strconv.Itoa(key))), "seen")
 				testkit.Must(t, err)

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/typepb"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // payment is the type of that name in testdata/program.
@@ -41,7 +41,7 @@ func TestNamesAndRules(t *testing.T) {
 		client := current.Client().With(mpreg.Prefer("old-1"), mpreg.Timeout(patience))
 		for name, args := range map[string][]any{"transfer": {"bob", payment{}}, "field_name": {map[string]any{"number": "x"}}} {
 			_, err := client.Call(t.Context(), name, args...)
-			if e := testkit.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Node != "old-1" {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Node != "old-1" {
 				t.Errorf("%s: got %v from %q, want only the released node's rejection", name, err, e.Node)
 			}
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpreggrpc"
 )
 
@@ -93,18 +94,18 @@ func newGuardedRelay(t *testing.T) (*mpreg.Server, *testkit.Journal) {
 	file, err := access.Open(name)
 	testkit.Must(t, err)
 
-	provider := testkit.NewServer(t, mpreg.Config{Name: "provider"}, mpreg.WithToken("nodes"),
+	provider := nodetest.NewServer(t, mpreg.Config{Name: "provider"}, mpreg.WithToken("nodes"),
 		mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "nodes", Node: true}, "nodes")))
 	for _, loc := range []string{"eu", "us"} {
 		pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: provider, Locs: []string{loc}}, witness{loc: loc})
 	}
 	healthpb.RegisterHealthServer(mpreggrpc.Registrar{Server: provider}, health.NewServer())
-	testkit.Run(t, provider)
+	nodetest.Run(t, provider)
 
 	audit := &testkit.Journal{All: true}
-	relay := testkit.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}},
+	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}},
 		append(file.Options(audit.Logger()), mpreg.WithToken("nodes"))...)
-	testkit.Acquainted(t, provider, relay)
+	nodetest.Acquainted(t, provider, relay)
 	return relay, audit
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpreggrpc"
 )
 
@@ -104,7 +105,7 @@ func (s orderedStream) CloseSend() error {
 func TestInterop(t *testing.T) {
 	for way, connect := range map[string]func(*testing.T, *mpreg.Server) grpc.ClientConnInterface{
 		"stubs": func(t *testing.T, relay *mpreg.Server) grpc.ClientConnInterface {
-			return mpreggrpc.Conn{Client: testkit.Connect(t, relay.URL())}
+			return mpreggrpc.Conn{Client: nodetest.Connect(t, relay.URL())}
 		},
 		"gateway": func(t *testing.T, relay *mpreg.Server) grpc.ClientConnInterface {
 			return dial(t, serveGateway(t, relay), plaintext, grpc.WithStreamInterceptor(cancelBeforeClose))
@@ -121,7 +122,7 @@ func TestInterop(t *testing.T) {
 
 // TestInteropReportsFailures runs a case against a cluster without the service.
 func TestInteropReportsFailures(t *testing.T) {
-	conn := mpreggrpc.Conn{Client: testkit.Serve(t, mpreg.Config{}).Client()}
+	conn := mpreggrpc.Conn{Client: nodetest.Serve(t, mpreg.Config{}).Client()}
 	if err := interopCases["empty_unary"].run(t, conn); err == nil || !strings.Contains(err.Error(), "Unimplemented") {
 		t.Errorf("got %v, want the code Unimplemented", err)
 	}

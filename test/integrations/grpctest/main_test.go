@@ -19,6 +19,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpreggrpc"
 )
 
@@ -30,11 +31,11 @@ func TestMain(m *testing.M) {
 // newRelay returns a node without functions. Its only peer has the service of the interoperability cases.
 func newRelay(t *testing.T) *mpreg.Server {
 	t.Helper()
-	provider := testkit.NewServer(t, mpreg.Config{Name: "provider"})
+	provider := nodetest.NewServer(t, mpreg.Config{Name: "provider"})
 	pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: provider}, interop.NewTestServer())
-	testkit.Run(t, provider)
-	relay := testkit.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}})
-	testkit.Acquainted(t, provider, relay)
+	nodetest.Run(t, provider)
+	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}})
+	nodetest.Acquainted(t, provider, relay)
 	return relay
 }
 

@@ -1,27 +1,20 @@
-package testkit
+// Package nodetest runs nodes and clients that stop when their test ends. Only tests import it.
+//
+// Unlike package testkit, it imports the root package. If a package of the library has tests in its own
+// package, none of its tests may import nodetest: Go would compile everything between the two again.
+package nodetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"net"
-	"os"
 	"reflect"
 	"slices"
-	"strconv"
-	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
-
-// Quiet is a logger that drops everything, for tests that provoke what nodes
-// complain about.
-var Quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
-
-// Nowhere is a URL at which nothing listens.
-const Nowhere = "ws://127.0.0.1:1"
 
 // Serve runs a node until the test ends. The test fails if the node does not
 // drain then. The node logs nothing unless the options have a logger.
@@ -36,8 +29,8 @@ func Serve(t testing.TB, cfg mpreg.Config, opts ...mpreg.ServerOption) *mpreg.Se
 // functions. The node logs nothing unless the options have a logger.
 func NewServer(t testing.TB, cfg mpreg.Config, opts ...mpreg.ServerOption) *mpreg.Server {
 	t.Helper()
-	s, err := mpreg.NewServer(cfg, append([]mpreg.ServerOption{mpreg.WithLogger(Quiet)}, opts...)...)
-	Must(t, err)
+	s, err := mpreg.NewServer(cfg, append([]mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)}, opts...)...)
+	testkit.Must(t, err)
 	return s
 }
 
@@ -73,74 +66,16 @@ func Run(t testing.TB, s *mpreg.Server) (stop func() error) {
 // Connect returns a client that is closed when the test ends.
 func Connect(t testing.TB, url string, opts ...mpreg.ClientOption) *mpreg.Client {
 	t.Helper()
-	c := mpreg.NewClient(url, append([]mpreg.ClientOption{mpreg.WithLogger(Quiet)}, opts...)...)
+	c := mpreg.NewClient(url, append([]mpreg.ClientOption{mpreg.WithLogger(testkit.Quiet)}, opts...)...)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
-}
-
-// Listen listens on a free port of the loopback interface, and returns the URL.
-func Listen(t testing.TB) (l net.Listener, url string) {
-	t.Helper()
-	var lc net.ListenConfig
-	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
-	Must(t, err)
-	return l, "ws://" + l.Addr().String()
-}
-
-// FreePort returns a port of the loopback interface for a program that binds it later. The system
-// does not hand out such low ports by itself, so no connection of another test takes it meanwhile.
-// Nor does FreePort in another process, because the test holds the UDP port of that number.
-func FreePort(t testing.TB) string {
-	t.Helper()
-	const first, count = 10_000, 20_000
-	for range count {
-		port := strconv.FormatInt(first+(int64(os.Getpid())*101+portsTried.Add(1))%count, 10)
-		if reserve(t, "127.0.0.1:"+port) {
-			AwaitClosed(t, port)
-			return port
-		}
-	}
-	t.Fatal("no free port")
-	return ""
-}
-
-// reserve reports whether a TCP address is free and not reserved, and then reserves it until the test ends.
-func reserve(t testing.TB, address string) bool {
-	t.Helper()
-	var lc net.ListenConfig
-	reservation, err := lc.ListenPacket(t.Context(), "udp", address)
-	if err != nil {
-		return false
-	}
-	t.Cleanup(func() { _ = reservation.Close() })
-	l, err := lc.Listen(t.Context(), "tcp", address)
-	if err != nil {
-		return false
-	}
-	Must(t, l.Close())
-	return true
-}
-
-var portsTried atomic.Int64
-
-// AwaitClosed waits until a port of the loopback interface can be bound again, after the test has closed its listener.
-// A child process that another test starts keeps the listener open between its fork and exec.
-func AwaitClosed(t testing.TB, port string) {
-	t.Helper()
-	Eventually(t, "port "+port+" is closed", func() bool {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", "127.0.0.1:"+port)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err != nil
-	})
 }
 
 // Status returns the node's answer to mpreg.status.
 func Status(t testing.TB, s *mpreg.Server) mpreg.Status {
 	t.Helper()
 	status, err := mpreg.Call[mpreg.Status](t.Context(), s.Client(), "mpreg.status")
-	Must(t, err)
+	testkit.Must(t, err)
 	return status
 }
 
@@ -169,7 +104,7 @@ func Acquainted(t testing.TB, nodes ...*mpreg.Server) {
 		offered[i] = s.Functions()
 	}
 	for _, s := range nodes {
-		Eventually(t, s.Name()+" knows all nodes", func() bool {
+		testkit.Eventually(t, s.Name()+" knows all nodes", func() bool {
 			members := s.Members()
 			if len(members) != len(nodes) {
 				return false
@@ -193,7 +128,7 @@ func Acquainted(t testing.TB, nodes ...*mpreg.Server) {
 // it.
 func Whereabouts(t testing.TB, s *mpreg.Server, name string, locs ...string) {
 	t.Helper()
-	Must(t, s.Register(name, func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node }, locs...))
+	testkit.Must(t, s.Register(name, func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Node }, locs...))
 }
 
 // StateAt returns the state that a node has for another one, or "" if it does
@@ -205,4 +140,14 @@ func StateAt(s *mpreg.Server, id string) mpreg.MemberState {
 		}
 	}
 	return ""
+}
+
+// AsError returns err as an *mpreg.Error, which all errors of calls are.
+func AsError(t testing.TB, err error) *mpreg.Error {
+	t.Helper()
+	e, ok := errors.AsType[*mpreg.Error](err)
+	if !ok {
+		t.Fatalf("want an *mpreg.Error, got %v", err)
+	}
+	return e
 }

@@ -1,4 +1,4 @@
-package testkit
+package nodetest
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // options are the keyword arguments of the function train.
@@ -44,6 +45,6 @@ func RegisterFunctions(t testing.TB, r *mpreg.Registry) {
 		"nan":   func() any { return math.NaN() },
 		"panic": func() { panic("at /etc/secret.go:12") },
 	} {
-		Must(t, r.Register(name, fn))
+		testkit.Must(t, r.Register(name, fn))
 	}
 }
