@@ -1,16 +1,9 @@
-package supervisor_test
+package supervisor
 
 import (
-	"os"
 	"testing"
 
 	"go.uber.org/goleak"
 )
 
-func TestMain(m *testing.M) {
-	if dir := os.Getenv(workerDir); dir != "" {
-		runWorker(dir)
-		return
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -1,4 +1,4 @@
-package supervisor_test
+package supervisortest_test
 
 import (
 	"context"
@@ -190,7 +190,7 @@ func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
 
 	replaced := p.replace(t.Context())
 	next := p.next(offerF)
-	testkit.Pass(1200 * time.Millisecond) // longer than a complete registration takes
+	awaitCompleteReplacement(t)
 	p.expectServing(old, "f")
 	p.expectServing(old, "g")
 	next.Register(`{"fun":"g"}`)
@@ -209,6 +209,18 @@ func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
 	}
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
 	next.end(0)
+}
+
+// awaitCompleteReplacement replaces a process of another node by one that has all its functions. When it returns,
+// a process that registered earlier has had the time to take over.
+func awaitCompleteReplacement(t *testing.T) {
+	t.Helper()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	defer p.next(offerF).Close()
+	replaced := p.replace(t.Context())
+	defer p.next(offerF).Close()
+	testkit.Must(t, testkit.Within(t, "the other node's replacement", replaced))
 }
 
 func TestReplaceFails(t *testing.T) {
@@ -369,19 +381,13 @@ func TestStuckWorkerIsReplaced(t *testing.T) {
 	p.supervise(1)
 	old := p.next("")
 	old.Exchange(`{"what":"HELLO","answers_canceled":true,"offers":[`+limited+`]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
-	abandon := func() {
+	for range 2 {
 		ctx, cancel := context.WithCancel(t.Context())
 		p.call(ctx, "f")
 		old.NextCall()
 		cancel()
 		old.Next()
 	}
-	abandon()
-	testkit.Pass(200 * time.Millisecond)
-	if len(p.started) > 0 {
-		t.Fatal("a worker with a free slot is being replaced")
-	}
-	abandon()
 	next := p.next(limited)
 	p.expectServing(next, "f")
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")

@@ -1,4 +1,4 @@
-package supervisor_test
+package supervisortest_test
 
 import (
 	"context"
@@ -69,7 +69,7 @@ func runWorker(dir string) {
 	}()
 	for _, offer := range []string{`{"fun":"f0"}`, `{"fun":"f1","max_concurrent":8}`} {
 		send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[%s]}}`, offer)
-		testkit.Pass(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond) // as if it loaded a model
 	}
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }

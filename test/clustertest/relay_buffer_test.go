@@ -1,4 +1,4 @@
-package engine_test
+package clustertest_test
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func TestRelayedResultSurvivesHandoff(t *testing.T) {
 			t.Run(c.Name()+"/"+then, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					resume := make(chan struct{})
-					client := relay(t, c, func(_ context.Context, e mpreg.Event) {
+					client := observedRelay(t, c, func(_ context.Context, e mpreg.Event) {
 						if e.Kind == mpreg.CommandFinished && e.Function == "held" {
 							if <-resume; then == "Goexit" {
 								runtime.Goexit()
@@ -51,8 +51,8 @@ func TestRelayedResultSurvivesHandoff(t *testing.T) {
 	}
 }
 
-// relay returns a client of an observed node whose peer provides the identity functions "held" and "other".
-func relay(t *testing.T, c codec.Codec, observer mpreg.Observer) *mpreg.Client {
+// observedRelay returns a client of an observed node whose peer provides the identity functions "held" and "other".
+func observedRelay(t *testing.T, c codec.Codec, observer mpreg.Observer) *mpreg.Client {
 	network := testkit.NewNetwork("front", "back")
 	dialer := mpreg.WithDialer(network.Dial)
 	back := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithListener(network["back"]), dialer)

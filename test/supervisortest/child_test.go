@@ -1,4 +1,4 @@
-package supervisor_test
+package supervisortest_test
 
 import (
 	"context"
