@@ -131,7 +131,7 @@ func TestDashboard(t *testing.T) {
 	start := time.Now()
 	story := func() { // a picture shows what was before and after
 		if *plotted != "" {
-			testkit.Pass(chapter)
+			<-time.After(chapter)
 		}
 	}
 	story()

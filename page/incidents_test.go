@@ -35,7 +35,7 @@ func startIncidents(t *testing.T, c *securedCluster) {
 		callers.Go(func() {
 			for ctx.Err() == nil {
 				call(ctx)
-				testkit.Pass(pause)
+				<-time.After(pause)
 			}
 		})
 	}
@@ -146,7 +146,7 @@ func overviewPictures(b *browser) {
 	if *pictures == "" {
 		return
 	}
-	testkit.Pass(30 * time.Second)
+	<-time.After(30 * time.Second)
 	b.size(1280, 1220, "light")
 	shoot(b, "page")
 	b.size(1280, 800, "dark")

@@ -59,8 +59,20 @@ func Later[T any](call func() (T, error)) <-chan Outcome[T] {
 	return c
 }
 
-// Pass lets time pass in a synctest bubble. Outside of one it would be a sleep.
-func Pass(d time.Duration) { <-time.After(d) }
+// Pass lets time pass in a synctest bubble. It panics outside of one, where it would be a sleep whose
+// effect depends on the load of the machine.
+func Pass(d time.Duration) {
+	if !inBubble() {
+		panic("testkit.Pass outside a synctest bubble: wait for a condition instead")
+	}
+	<-time.After(d)
+}
+
+// inBubble relies on the fake clock having no monotonic reading, which Round would remove.
+func inBubble() bool {
+	now := time.Now()
+	return now == now.Round(0) //nolint:staticcheck // Equal ignores the difference
+}
 
 // Must ends the test if there is an error.
 func Must(t testing.TB, err error) {
