@@ -34,7 +34,6 @@ const (
 // everyone else waits for that, so there is one fetch at a time and no lock.
 type remoteKeys struct {
 	provider *provider // used by the goroutine that claimed the current snapshot
-	maxWait  time.Duration
 	current  atomic.Pointer[snapshot]
 	fetches  atomic.Int64 // how many have begun
 	polling  atomic.Bool
@@ -55,7 +54,7 @@ type snapshot struct {
 }
 
 func newRemoteKeys(p *provider) *remoteKeys {
-	r := &remoteKeys{provider: p, maxWait: maxWait, retired: make(chan struct{})}
+	r := &remoteKeys{provider: p, retired: make(chan struct{})}
 	r.current.Store(&snapshot{replaced: make(chan struct{})})
 	return r
 }
@@ -85,7 +84,7 @@ func (r *remoteKeys) use(ctx context.Context, log *slog.Logger, verify func(keyS
 	if waiting.Add(1) > limit {
 		return cannotVerify(err, errors.New("too many callers are waiting for the identity provider"))
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.maxWait)
+	ctx, cancel := context.WithTimeout(ctx, maxWait)
 	defer cancel()
 	for {
 		if !r.advance(ctx, log, s) {

@@ -3,73 +3,29 @@ package access
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
-
-// openPatiently opens the provider's access file for a test in real time, in which a stall of the machine must
-// not pass for an outage.
-func openPatiently(t *testing.T, fake *fakeProvider) (*File, *remoteKeys) {
-	f, err := Open(file(t, fake.accessFile("")))
-	testkit.Must(t, err)
-	keys := f.source.Latest(testkit.Quiet).jwt.remote()
-	keys.maxWait, keys.provider.timeout = testkit.Patience, testkit.Patience
-	return f, keys
-}
-
-// serveWithProvider starts a provider on loopback, and a node that discovers its keys.
-func serveWithProvider(t *testing.T) (*fakeProvider, *httptest.Server, *mpreg.Server) {
-	fake := newFakeProvider(t, "first")
-	site := httptest.NewServer(fake)
-	t.Cleanup(site.Close)
-	fake.issuer = site.URL
-	f, _ := openPatiently(t, fake)
-	return fake, site, nodetest.Serve(t, mpreg.Config{HandshakeTimeout: testkit.Patience}, f.Options(testkit.Quiet)...)
-}
-
-// callHTTP calls echo and returns the status.
-func callHTTP(t *testing.T, node *mpreg.Server, token string) int {
-	request := httptest.NewRequest(http.MethodPost, "http"+strings.TrimPrefix(node.URL(), "ws")+"/call/echo", strings.NewReader("1"))
-	request.RequestURI = ""
-	request.Header.Set("Authorization", "Bearer "+token)
-	request.Header.Set("Content-Type", "application/json")
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		t.Error(err)
-		return 0
-	}
-	defer response.Body.Close()
-	io.Copy(io.Discard, response.Body)
-	return response.StatusCode
-}
-
-// callWebsocket calls echo on a new connection.
-func callWebsocket(ctx context.Context, node *mpreg.Server, token string) error {
-	client := mpreg.NewClient(node.URL(), mpreg.WithToken(token), mpreg.WithLogger(testkit.Quiet))
-	defer client.Close()
-	_, err := client.Call(ctx, "echo", 1)
-	return err
-}
 
 // TestRotationUnderLoad has the provider sign with a key as soon as it publishes it, while tokens with
 // unknown key IDs use up the permitted fetches. Then the provider goes down.
 func TestRotationUnderLoad(t *testing.T) {
-	t.Parallel()
-	fake, site, node := serveWithProvider(t)
+	synctest.Test(t, testRotationUnderLoad)
+}
+
+func testRotationUnderLoad(t *testing.T) {
+	fake := newFakeProvider(t, "first")
+	node := serveWithProvider(t, fake)
 	start := time.Now()
 	var token atomic.Value
 	token.Store(fake.token("first"))
-	open := nodetest.Connect(t, node.URL(), mpreg.WithToken(fake.token("first")))
+	open := node.connect(fake.token("first"))
 
 	ctx, stop := context.WithCancel(t.Context())
 	var callers sync.WaitGroup
@@ -79,7 +35,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		calls := new(atomic.Int64)
 		for range n {
 			callers.Go(func() {
-				pace := time.NewTicker(10 * time.Millisecond) // or new connections could use up the machine's ports
+				pace := time.NewTicker(50 * time.Millisecond)
 				defer pace.Stop()
 				for ; ctx.Err() == nil; <-pace.C {
 					if err := call(); err != nil {
@@ -92,14 +48,14 @@ func TestRotationUnderLoad(t *testing.T) {
 		return calls
 	}
 	post := func(token string, want int) error {
-		if status := callHTTP(t, node, token); status != want {
+		if status := node.callHTTP(token); status != want {
 			return fmt.Errorf("status %d, want %d", status, want)
 		}
 		return nil
 	}
 	valid := []*atomic.Int64{
 		repeat(ctx, &callers, 4, func() error { return post(token.Load().(string), http.StatusOK) }),
-		repeat(ctx, &callers, 2, func() error { return callWebsocket(t.Context(), node, token.Load().(string)) }),
+		repeat(ctx, &callers, 2, func() error { return node.callWebsocket(token.Load().(string)) }),
 		repeat(ctx, &callers, 1, func() error { _, err := open.Call(t.Context(), "echo", 1); return err }),
 	}
 	progress := func() {
@@ -123,7 +79,8 @@ func TestRotationUnderLoad(t *testing.T) {
 	progress()
 	unknownCallers.Wait()
 
-	site.Close()
+	fake.override(discoveryPath, unavailable)
+	fake.override("/keys", unavailable)
 	progress()
 	fetches := fake.count("/keys")
 	if limit := int(time.Since(start)/minFetchInterval) + 1; fetches > limit {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestRejectionsAreLoggedOncePerCause(t *testing.T) {
@@ -16,8 +15,7 @@ func TestRejectionsAreLoggedOncePerCause(t *testing.T) {
 	f, err := Open(withKeyFile(t, fake))
 	testkit.Must(t, err)
 	log := new(testkit.Journal)
-	node := nodetest.NewServer(t, mpreg.Config{}, append(f.Options(testkit.Quiet), mpreg.WithLogger(log.Logger()))...)
-	stop := nodetest.Run(t, node)
+	node := serveFile(t, f, mpreg.WithLogger(log.Logger()))
 	for i := range 3 {
 		for _, token := range []string{
 			signJWT(t, "EdDSA", signingKey("a"), "a", fake.issuer, map[string]any{"exp": 1000 * (i + 1)}),
@@ -26,12 +24,12 @@ func TestRejectionsAreLoggedOncePerCause(t *testing.T) {
 			fake.token(fmt.Sprint("unknown", i)),
 			strings.Repeat("a", i) + "!.b.c",
 		} {
-			if status := callHTTP(t, node, token); status != http.StatusUnauthorized {
+			if status := node.callHTTP(token); status != http.StatusUnauthorized {
 				t.Errorf("status %d", status)
 			}
 		}
 	}
-	testkit.Must(t, stop())
+	testkit.Must(t, node.stop())
 	text := strings.Join(log.Final(t), "\n")
 	for want, n := range map[string]int{
 		"credentials rejected": 5, "expired": 1, "audience": 1, `subject "guest0"`: 1, `"unknown0"`: 1, "malformed": 1,
