@@ -97,6 +97,7 @@ linters:
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/typemap
             - github.com/mpreg/mpreg/internal/wire/cborext
+            - github.com/mpreg/mpreg/internal/testkit/allocs
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "codec is the lowest layer"
@@ -117,6 +118,7 @@ linters:
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/rpcerr
             - github.com/mpreg/mpreg/internal/wire
+            - github.com/mpreg/mpreg/internal/testkit/allocs
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "wire may import rpcerr, codec and utilities only"
@@ -132,6 +134,7 @@ linters:
             - github.com/mpreg/mpreg/internal/redact
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/link
+            - github.com/mpreg/mpreg/internal/testkit/allocs
           deny:
             - pkg: github.com/mpreg/mpreg
               desc: "link may import wire, rpcerr, codec and utilities only"
@@ -176,6 +179,7 @@ linters:
             - github.com/mpreg/mpreg/internal/buildinfo
             - github.com/mpreg/mpreg/internal/diagnosis
             - github.com/mpreg/mpreg/internal/health
+            - github.com/mpreg/mpreg/internal/testkit # test/layouttest keeps it to tests
           deny:
             - pkg: github.com/mpreg/mpreg/internal
               desc: "other programs need the same as the command line and the examples: export it"
@@ -195,6 +199,8 @@ linters:
       forbid:
         - pattern: ^time\.Sleep$
           msg: "wait for a condition, a channel or a timer with a context; in a test use testing/synctest"
+        - pattern: ^testing\.AllocsPerRun$
+          msg: "use internal/testkit/allocs, which does not count under the race detector"
         - pattern: ^(fmt\.Print(f|ln)?|print|println)$
           msg: "a library must not write to standard output: return the text, or log it"
         - pattern: ^slog\.(Debug|Info|Warn|Error|Log)(Context)?$

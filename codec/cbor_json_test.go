@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -33,14 +33,6 @@ func longItem(first byte, n int, content ...byte) []byte {
 func nestedMaps(depth, n int) []byte {
 	data := bytes.Repeat([]byte("\xa2\x61b\x00\x62aa"), depth)
 	return append(data, longItem(0x9a, n, 1)...)
-}
-
-func allocatedBy(f func()) int {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return int(after.TotalAlloc - before.TotalAlloc)
 }
 
 // expanding lists items that are much larger in JSON or as a tree.
@@ -93,7 +85,7 @@ func TestJSONFromCBORStopsAtTheLimit(t *testing.T) {
 		var text []byte
 		var err error
 		convert := func(limit int) int {
-			return allocatedBy(func() { text, err = codec.JSON{}.Append(nil, cborext.Limited{Data: data, MaxBytes: limit}) })
+			return allocs.Bytes(t, func() { text, err = codec.JSON{}.Append(nil, cborext.Limited{Data: data, MaxBytes: limit}) })
 		}
 		allocated, size := convert(1<<30), len(text)
 		if err != nil || allocated > 8*size {

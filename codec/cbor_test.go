@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/big"
 	"net/netip"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // TestCBORBytes has examples of RFC 8949, appendix A.
@@ -202,14 +202,12 @@ func TestCBORHeadersAllocateNothing(t *testing.T) {
 		var v codec.Value
 		some := []any{}
 		for _, dst := range []any{&x, &s, &typed, &b, &m, &v, &some} {
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			err := codec.CBOR{}.Decode([]byte(data), dst)
-			runtime.ReadMemStats(&after)
+			var err error
+			grown := allocs.Bytes(t, func() { err = codec.CBOR{}.Decode([]byte(data), dst) })
 			if err == nil {
 				t.Errorf("%.10x decodes into %T", data, dst)
 			}
-			if grown := after.TotalAlloc - before.TotalAlloc; grown > 1<<20 {
+			if grown > 1<<20 {
 				t.Errorf("%.10x into %T: %d bytes were allocated", data, dst, grown)
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"math/big"
 	"reflect"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 var numericSlices = []any{
@@ -176,14 +176,11 @@ func TestFastPathDepthOfAny(t *testing.T) {
 }
 
 // allocated returns the fewest bytes that f allocates in a few runs.
-func allocated(f func()) int {
+func allocated(t *testing.T, f func()) int {
+	t.Helper()
 	fewest := math.MaxInt
 	for range 5 {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		f()
-		runtime.ReadMemStats(&after)
-		fewest = min(fewest, int(after.TotalAlloc-before.TotalAlloc))
+		fewest = min(fewest, allocs.Bytes(t, f))
 	}
 	return fewest
 }
@@ -196,8 +193,8 @@ func TestBytesAreCopiedOnce(t *testing.T) {
 		var v codec.Value
 		var out []byte
 		var err error
-		encoding := allocated(func() { v = encode(t, codec.CBOR{}, in) })
-		decoding := allocated(func() { err = v.DecodeArgument(&out) })
+		encoding := allocated(t, func() { v = encode(t, codec.CBOR{}, in) })
+		decoding := allocated(t, func() { err = v.DecodeArgument(&out) })
 		if encoding > size+slack || decoding > size+slack {
 			t.Errorf("%d bytes: encoding allocates %d, decoding %d", size, encoding, decoding)
 		}
@@ -217,7 +214,7 @@ func TestLongListsGrowLittle(t *testing.T) {
 		} {
 			size := len(encode(t, c, v).Bytes())
 			// append alone allocates five times the size, and the race detector doubles any figure.
-			if got := allocated(func() { encode(t, c, v) }); got > 4*size {
+			if got := allocated(t, func() { encode(t, c, v) }); got > 4*size {
 				t.Errorf("%T as %s: %d bytes allocated for %d", v, c.Name(), got, size)
 			}
 		}
@@ -234,12 +231,12 @@ func TestRepeatedStrings(t *testing.T) {
 			var got []row
 			var err error
 			v := encode(t, c, rows)
-			allocs := fewestAllocs(func() {
+			allocations := fewestAllocs(t, func() {
 				got = nil
 				err = v.Decode(&got)
 			})
-			if err != nil || !slices.Equal(got, rows) || allocs > 30 {
-				t.Errorf("%s: %d rows, equal %t, %v allocations, error %v", c.Name(), len(got), slices.Equal(got, rows), allocs, err)
+			if err != nil || !slices.Equal(got, rows) || allocations > 30 {
+				t.Errorf("%s: %d rows, equal %t, %v allocations, error %v", c.Name(), len(got), slices.Equal(got, rows), allocations, err)
 			}
 		}
 	}

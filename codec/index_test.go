@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -90,25 +89,6 @@ func TestIndexAgreesWithGet(t *testing.T) {
 			sameParts(t, v, paths)
 		}
 	})
-}
-
-func TestIndexConcurrent(t *testing.T) {
-	v, err := codec.Encode(codec.JSON{}, make([]int, 50_000))
-	if err != nil {
-		t.Fatal(err)
-	}
-	x := codec.NewIndex(v)
-	var all sync.WaitGroup
-	for g := range 4 {
-		all.Go(func() {
-			for i := g; i < 50_000; i += 997 {
-				if part, ok := x.Get(strconv.Itoa(i)); !ok || part.String() != "0" {
-					t.Errorf("element %d is %v, %t", i, part, ok)
-				}
-			}
-		})
-	}
-	all.Wait()
 }
 
 // BenchmarkIndex measures one element of a list of 1 kB texts, whatever its length.

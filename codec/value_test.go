@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // hexJSON is a codec that writes JSON in hexadecimal. It is no Walker.
@@ -300,10 +301,11 @@ func TestDecodeErrorsNameTheType(t *testing.T) {
 
 // fewestAllocs returns how many allocations f needs. At times it needs more, because a pool was
 // emptied.
-func fewestAllocs(f func()) float64 {
-	fewest := testing.AllocsPerRun(1, f)
+func fewestAllocs(t *testing.T, f func()) float64 {
+	t.Helper()
+	fewest := allocs.PerRun(t, 1, f)
 	for range 20 {
-		fewest = min(fewest, testing.AllocsPerRun(1, f))
+		fewest = min(fewest, allocs.PerRun(t, 1, f))
 	}
 	return fewest
 }
@@ -319,7 +321,7 @@ func TestEncodeAllocates(t *testing.T) {
 			make([]float64, 1000), [100]byte{}, *benchEcho, benchEcho, []message{{text, 1, make([]byte, 1000)}, {text, 2, nil}},
 			benchTree,
 		} {
-			if got := fewestAllocs(func() { encode(t, c, v) }); got > 2 {
+			if got := fewestAllocs(t, func() { encode(t, c, v) }); got > 2 {
 				t.Errorf("%T as %s: %v allocations", v, c.Name(), got)
 			}
 		}
@@ -344,7 +346,7 @@ func TestDecodeAllocates(t *testing.T) {
 			{[]int{1, 2, 3, 4, 5}, new([]int), 1},
 		} {
 			v := encode(t, c, test.v)
-			if got := fewestAllocs(func() {
+			if got := fewestAllocs(t, func() {
 				if list, ok := test.into.(*[]int); ok {
 					*list = nil // else it would be decoded into
 				}

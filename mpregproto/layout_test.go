@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 	"github.com/mpreg/mpreg/mpregproto"
 )
@@ -75,9 +76,9 @@ func TestMessagesAllocateLikeProtobuf(t *testing.T) {
 	for i := range int32(100) {
 		m.Fields = append(m.Fields, &typepb.Field{Kind: typepb.Field_TYPE_INT64, Number: 1000 + i, Name: "amount"})
 	}
-	limit := 2 * testing.AllocsPerRun(10, func() { testkit.Must(t, proto.Unmarshal(must(proto.Marshal(m)), new(typepb.Type))) })
+	limit := 2 * allocs.PerRun(t, 10, func() { testkit.Must(t, proto.Unmarshal(must(proto.Marshal(m)), new(typepb.Type))) })
 	for _, c := range codecs {
-		got := testing.AllocsPerRun(10, func() { testkit.Must(t, must(codec.Encode(c, m)).Decode(new(typepb.Type))) })
+		got := allocs.PerRun(t, 10, func() { testkit.Must(t, must(codec.Encode(c, m)).Decode(new(typepb.Type))) })
 		if got > limit {
 			t.Errorf("a round trip in %s takes %.0f allocations, want at most %.0f", c.Name(), got, limit)
 		}

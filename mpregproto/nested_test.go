@@ -3,7 +3,6 @@ package mpregproto_test
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protojson"
@@ -13,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // pack wraps m in an Any, with the same bytes as decoding produces.
@@ -68,11 +68,9 @@ func TestNestedAnyIsNotCopiedAtEachLevel(t *testing.T) {
 	const size, depth = 256 << 10, 60
 	for name, wrap := range wrappers {
 		m := nest(payload(size), depth, wrap)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		err := codec.CBOR{}.Decode(must(codec.CBOR{}.Append(nil, m)), new(anypb.Any))
-		runtime.ReadMemStats(&after)
-		if copies := (after.TotalAlloc - before.TotalAlloc) / size; err != nil || copies > depth/2 {
+		var err error
+		allocated := allocs.Bytes(t, func() { err = codec.CBOR{}.Decode(must(codec.CBOR{}.Append(nil, m)), new(anypb.Any)) })
+		if copies := allocated / size; err != nil || copies > depth/2 {
 			t.Errorf("%s: a round trip allocates %d times the content; error %v", name, copies, err)
 		}
 	}

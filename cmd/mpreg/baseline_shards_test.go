@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // a baseline is made of its types
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // shardReports returns the report of a node with n shards of a function whose result has the given number of fields.
@@ -47,8 +48,8 @@ func checkShards(tb testing.TB, n, fields int, locs ...string) func() {
 
 func TestCheckOfShardsIsLinear(t *testing.T) {
 	for _, locs := range [][]string{nil, {"zone=a"}} {
-		small := testing.AllocsPerRun(1, checkShards(t, 50, 1, locs...))
-		large := testing.AllocsPerRun(1, checkShards(t, 500, 1, locs...))
+		small := allocs.PerRun(t, 1, checkShards(t, 50, 1, locs...))
+		large := allocs.PerRun(t, 1, checkShards(t, 500, 1, locs...))
 		if large > 15*small {
 			t.Errorf("new locs %q: %.0f allocations for 50 shards, %.0f for 500", locs, small, large)
 		}
@@ -56,8 +57,8 @@ func TestCheckOfShardsIsLinear(t *testing.T) {
 }
 
 func TestCheckParsesEachTypeOnce(t *testing.T) {
-	narrow := testing.AllocsPerRun(1, checkShards(t, 200, 1))
-	wide := testing.AllocsPerRun(1, checkShards(t, 200, 20))
+	narrow := allocs.PerRun(t, 1, checkShards(t, 200, 1))
+	wide := allocs.PerRun(t, 1, checkShards(t, 200, 20))
 	if wide > 2*narrow {
 		t.Errorf("%.0f allocations for 1 field, %.0f for 20", narrow, wide)
 	}

@@ -9,6 +9,7 @@ import (
 )
 
 func TestCallWhoseLookupUsesUpTheRateLimit(t *testing.T) {
+	t.Parallel()
 	var calls atomic.Int64
 	url := checkedNode(t, mpreg.Config{}, registrations{"greet": func(name string) string { return "hi " + name }},
 		mpreg.WithAuthorizer(func(context.Context, *mpreg.Invocation) error {

@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestComplete(t *testing.T) {
+	t.Parallel()
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("train", func(string) bool { return true })
 		register("train", func(string) bool { return true }, "gpu")
@@ -39,7 +42,7 @@ func TestComplete(t *testing.T) {
 		{"call --url " + url + " -- ec", "echo echos"},
 		{"ping --url " + url + " n", "node-1"},
 		{"call --url " + url + " --node ", "node-1"},
-		{"call --url ws://127.0.0.1:" + unusedPort(t) + " ", ""},
+		{"call --url ws://127.0.0.1:" + testkit.FreePort(t) + " ", ""},
 		{"nonsense --nonsense ", ""},
 	} {
 		got := execute(t.Context(), "", append([]string{"complete"}, strings.Split(test.typed, " ")...)...)
@@ -60,9 +63,7 @@ func TestComplete(t *testing.T) {
 // TestCompletionScripts has each shell read its script and complete a line. The
 // functions of zsh's line editor work only in a terminal, so the test has its own.
 func TestCompletionScripts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short leaves out tests that need bash, zsh and fish")
-	}
+	testkit.SkipIfShort(t, "bash, zsh and fish")
 	binary := build(t)
 	t.Setenv("PATH", filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for shell, test := range map[string]struct{ line, want string }{

@@ -8,6 +8,7 @@ import (
 
 // TestDoctorFrozenNode: the kernel accepts connections for a process that does not run.
 func TestDoctorFrozenNode(t *testing.T) {
+	t.Parallel()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must(t, err)
 	defer listener.Close()

@@ -21,6 +21,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
@@ -42,10 +43,11 @@ func examine(t *testing.T, status int, args ...string) (steps []string, all []ch
 }
 
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	token := mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "me"}, "secret"))
 	plain, guarded := startNode(t, nil), startNode(t, nil, token)
 	secure, ca := startTLSNode(t)
-	closed := "ws://127.0.0.1:" + unusedPort(t)
+	closed := "ws://127.0.0.1:" + testkit.FreePort(t)
 	for name, test := range map[string]struct {
 		status int
 		args   []string
@@ -62,6 +64,7 @@ func TestDoctor(t *testing.T) {
 		"one of two runs": {exitNotExecuted, []string{"--url", plain + ", " + closed}, "resolve,reach,log in,version,clock,ready,resolve,reach: FAILED", "check that a node is listening at this address; a node prints its URL at startup"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			steps, all := examine(t, test.status, test.args...)
 			last := all[len(all)-1].Steps
 			if diff := cmp.Diff(test.steps, strings.Join(steps, ",")); diff != "" || last[len(last)-1].Do != test.do {
@@ -73,6 +76,7 @@ func TestDoctor(t *testing.T) {
 
 // TestDoctorVersion asks a node without metrics, and one whose caller may read nothing else.
 func TestDoctorVersion(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "access.toml")
 	rules := fmt.Appendf(nil, "[[caller]]\nname = \"t\"\ntoken = \"sha256:%x\"\ncall = [\"GET /metrics\"]\n", sha256.Sum256([]byte("t")))
 	if err := os.WriteFile(file, rules, 0o600); err != nil {
@@ -115,6 +119,7 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 }
 
 func TestDoctorNotReady(t *testing.T) {
+	t.Parallel()
 	url, stop := serve(t, "--port", "0", "--", "cat")
 	defer stop()
 	got := execute(t.Context(), "", "doctor", "--url", url)

@@ -24,10 +24,12 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
 	os.Setenv("MPREG_CONTEXT_FILE", os.DevNull) // the user's own contexts lead to real clusters
+	testkit.OverlapWaits()
 	var err error
 	binaryDir, err = os.MkdirTemp("", "mpreg-test-")
 	if err != nil {

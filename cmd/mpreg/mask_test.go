@@ -8,6 +8,7 @@ import (
 )
 
 func TestReportsMaskURLs(t *testing.T) {
+	t.Parallel()
 	const secret = "private-value"
 	gone := httptest.NewServer(http.NotFoundHandler())
 	address := gone.Listener.Addr().String()

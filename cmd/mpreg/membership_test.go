@@ -57,6 +57,7 @@ func shows(t *testing.T, url string, want map[string]string) {
 // all three, then what a fourth node offers, and then which nodes left and
 // which was killed.
 func TestMembership(t *testing.T) {
+	t.Parallel()
 	binary := build(t)
 	first := start(t, binary, "--port=0", "--name=first", "--resources=rows,gpu")
 	second := start(t, binary, "--port=0", "--name=second", "--peers="+first.url)

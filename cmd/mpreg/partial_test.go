@@ -17,6 +17,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // fanOutFunctions registers "size", which works at one shard and fails at another, and "zeros".
@@ -182,6 +183,7 @@ func TestRunEnvelope(t *testing.T) {
 
 // TestRunWideFanOut checks that 10,000 failures print a few lines, and that none of them is lost.
 func TestRunWideFanOut(t *testing.T) {
+	testkit.Large(t)
 	const n = 10_000
 	url := startNode(t, fanOutFunctions)
 	file := filepath.Join(t.TempDir(), "trace.json")

@@ -47,6 +47,7 @@ func (n *nodeProcess) replaceWorkers() {
 
 // TestServeReplacesOnSignal: a second signal restarts a replacement that is waiting, and a third reports a failure.
 func TestServeReplacesOnSignal(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	script := `[ ! -e "$0/broken" ] || { echo syntax error; exit 1; }; echo "$MPREG_URL $MPREG_TOKEN" > "$0/new"; mv "$0/new" "$0/key"; cat`
 	node := startProcess(t, nil, "--", "/bin/sh", "-c", script, dir)
@@ -80,6 +81,7 @@ func TestServeReplaceTimeout(t *testing.T) {
 
 // TestServeAsInit: the children of crashed workers leave no zombies, and the workers keep their exit status.
 func TestServeAsInit(t *testing.T) {
+	t.Parallel()
 	namespace := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
 	if os.Getuid() != 0 {
 		namespace.Cloneflags |= syscall.CLONE_NEWUSER

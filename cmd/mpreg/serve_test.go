@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // serve starts "mpreg serve ARGS" in this process. It returns the node's URL
@@ -113,7 +115,7 @@ func TestServeReadsFlagsAsVariables(t *testing.T) {
 // them is printed.
 func TestServeAdvertises(t *testing.T) {
 	t.Setenv("MPREG_ADVERTISED_URLS", "ws://from.the.environment:1")
-	port := unusedPort(t)
+	port := testkit.FreePort(t)
 	advertised := []string{"wss://nodes.example.com/one", "ws://127.0.0.1:" + port}
 	first, stop := serve(t, "--port", port, "--name", "one", "--advertise", strings.Join(advertised, ","), "--log-level", "error")
 	if first != advertised[0] {

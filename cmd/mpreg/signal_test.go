@@ -63,6 +63,7 @@ func caller(t *testing.T, client *mpreg.Client, id int64, answered func()) {
 // TestTerminateUnderLoad sends SIGTERM while hundreds of calls are under way.
 // Each of them must be answered, or refused before it ran.
 func TestTerminateUnderLoad(t *testing.T) {
+	t.Parallel()
 	const clients, callersPerClient, callsBefore = 16, 16, 5_000
 
 	var log bytes.Buffer
@@ -228,6 +229,7 @@ func (p *process) port(t *testing.T) string {
 // TestKilledProcess: calls no longer go to a node that was killed, and it finds
 // the others by itself when it is started again.
 func TestKilledProcess(t *testing.T) {
+	t.Parallel()
 	binary := build(t)
 	first := start(t, binary, "--port=0", "--name=first")
 	second := start(t, binary, "--port=0", "--name=second", "--peers="+first.url)

@@ -46,6 +46,7 @@ func TestSymptomsInJSON(t *testing.T) {
 
 // TestDoctorListsProblems checks that the cluster's problems are no failure of a check.
 func TestDoctorListsProblems(t *testing.T) {
+	t.Parallel()
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("pay", func() error { return errors.New("card\x1b refused") })
 	})

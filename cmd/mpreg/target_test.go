@@ -5,18 +5,17 @@ import (
 	"crypto/tls"
 	"encoding/pem"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestToken(t *testing.T) {
@@ -123,7 +122,7 @@ func TestCallWaitsForNode(t *testing.T) {
 		http.Error(w, "no node here", http.StatusNotFound)
 	}))
 	defer other.Close()
-	port := unusedPort(t)
+	port := testkit.FreePort(t)
 	urls := "ws://127.0.0.1:" + port + "," + strings.Replace(other.URL, "http", "ws", 1)
 
 	ended := make(chan outcome, 1)
@@ -141,6 +140,7 @@ func TestCallWaitsForNode(t *testing.T) {
 // TestCallWithoutNode: the error of the call is that of the last attempt, even
 // if a timeout ended the wait.
 func TestCallWithoutNode(t *testing.T) {
+	t.Parallel()
 	// Port 1 is reserved, and no process listens on it.
 	const url = "ws://127.0.0.1:1"
 	for _, flags := range [][]string{nil, {"--timeout", "1s"}} {
@@ -205,18 +205,4 @@ func TestNoRetryForInvalidHost(t *testing.T) {
 			t.Errorf("%v: a call that may have run is repeated", cause)
 		}
 	}
-}
-
-// unusedPort returns a port below those that the system hands out to the connections of other tests.
-func unusedPort(t *testing.T) string {
-	t.Helper()
-	for range 100 {
-		port := strconv.Itoa(30_000 + rand.IntN(2000))
-		if l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:"+port); err == nil {
-			must(t, l.Close())
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestChanges(t *testing.T) {
@@ -98,7 +100,8 @@ func TestWatch(t *testing.T) {
 // TestWatchThroughOutage: a node that stops is told of once, and the command
 // goes on when one listens again.
 func TestWatchThroughOutage(t *testing.T) {
-	port := unusedPort(t)
+	t.Parallel()
+	port := testkit.FreePort(t)
 	flags := []string{"--port", port, "--log-level", "error"}
 	url, stop := serve(t, append(flags, "--name", "old")...)
 	ctx, cancel := context.WithCancel(t.Context())

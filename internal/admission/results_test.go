@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // budget is a client's budget for results under a limit of 8 * budget. The node's is 4 * budget.
@@ -125,7 +126,7 @@ func TestUnreadResultsDelayCalls(t *testing.T) {
 
 func TestSmallResultsReserveNothing(t *testing.T) {
 	client := newCaller(newController(10, 8*budget)).learn(100, 0)
-	allocations := testing.AllocsPerRun(100, func() {
+	allocations := allocs.PerRun(t, 100, func() {
 		if r, ok := client.controller.TryReserveResult(client.quota, "f"); r != nil || !ok {
 			t.Error("the call needs a reservation")
 		}

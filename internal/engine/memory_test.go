@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -37,7 +38,7 @@ func TestPlainCallAllocatesNothing(t *testing.T) {
 	options := StartOptions{Scope: new(invoke.Scope), Scratch: make([]byte, 64)}
 	responder := new(counter)
 	const runs = 100
-	allocations := testing.AllocsPerRun(runs, func() {
+	allocations := allocs.PerRun(t, runs, func() {
 		*mem = Memory{}
 		e, err := eng.Prepare(new(job.OwnOrigin()), r, codec.JSON{}, mem)
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // budget has a limit on spare memory.
@@ -306,7 +308,7 @@ func TestRelayWaitsForItsReader(t *testing.T) {
 func TestQueueReusesMemory(t *testing.T) {
 	q := NewQueue[int](Config{Initial: Results, Fixed: true})
 	grant := q.Open(Estimate{})
-	allocs := testing.AllocsPerRun(3, func() {
+	n := allocs.PerRun(t, 3, func() {
 		for range 100 * Results.Items {
 			for range grant.Items {
 				q.Push(0, 1)
@@ -317,8 +319,8 @@ func TestQueueReusesMemory(t *testing.T) {
 			}
 		}
 	})
-	if allocs > 0 {
-		t.Errorf("%v allocations in a steady state", allocs)
+	if n > 0 {
+		t.Errorf("%v allocations in a steady state", n)
 	}
 }
 
@@ -355,4 +357,19 @@ func TestHistory(t *testing.T) {
 			t.Errorf("%d records", len(h.records))
 		}
 	})
+}
+
+// TestClosedQueueDropsItems: items that cross a cancellation are no violation of the window.
+func TestClosedQueueDropsItems(t *testing.T) {
+	q := NewQueue[int](Config{Initial: Results, Fixed: true})
+	grant := q.Open(Estimate{})
+	q.Close()
+	for range grant.Items + 1 {
+		if !q.Push(7, 1) {
+			t.Fatal("an item was reported as beyond the window")
+		}
+	}
+	if item, ok, _ := q.Next(); ok {
+		t.Errorf("the queue has kept %d", item)
+	}
 }

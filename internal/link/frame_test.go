@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -360,7 +361,7 @@ func TestFramedEchoAllocates(t *testing.T) {
 	for range 100 {
 		e.call(0)
 	}
-	if n := testing.AllocsPerRun(1000, func() { e.call(0) }); n > 5 {
+	if n := allocs.PerRun(t, 1000, func() { e.call(0) }); n > 5 {
 		t.Errorf("%v allocations an echo, want 4: the library makes two for each websocket message", n)
 	}
 }

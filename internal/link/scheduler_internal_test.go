@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -237,12 +238,9 @@ func TestSchedulerUpdatesTimeouts(t *testing.T) {
 }
 
 func TestDirectWritesReuseMemory(t *testing.T) {
-	if raceDetector {
-		t.Skip("sync.Pool drops items at random")
-	}
 	s := &scheduler{framed: true, out: output{masked: true}}
 	parts := [][]byte{make([]byte, 128)}
-	n := testing.AllocsPerRun(100, func() {
+	n := allocs.PerRun(t, 100, func() {
 		for range 64 {
 			s.addDirect(Binary, 128, parts)
 		}

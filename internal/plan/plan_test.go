@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -196,7 +197,7 @@ func TestOneCommand(t *testing.T) {
 		}
 		checkResults(t, cmds, mode, nil, map[string]string{"a": `["a","b"]`})
 	}
-	if n := testing.AllocsPerRun(100, func() { _, _ = plan.New(cmds, plan.Names, nil) }); n > 1 {
+	if n := allocs.PerRun(t, 100, func() { _, _ = plan.New(cmds, plan.Names, nil) }); n > 1 {
 		t.Errorf("New takes %v allocations for one command, want 1", n)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/redact"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 func TestQuery(t *testing.T) {
@@ -25,7 +26,7 @@ func TestHiddenDoesNotAllocate(t *testing.T) {
 	if hidden.Map() != nil {
 		t.Error("the zero Hidden holds a map")
 	}
-	allocations := testing.AllocsPerRun(10, func() {
+	allocations := allocs.PerRun(t, 10, func() {
 		hidden = redact.Hide(m)
 		m = hidden.Map()
 	})

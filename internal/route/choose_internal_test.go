@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -221,8 +222,8 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
 		q := &Query{Function: "f", Locs: locs}
 		for _, tried := range [][]*Node{nil, {&h.node}} {
-			if allocs := testing.AllocsPerRun(100, func() { h.Choose(q, tried) }); allocs != 0 {
-				t.Errorf("at %q: %v allocations", locs, allocs)
+			if n := allocs.PerRun(t, 100, func() { h.Choose(q, tried) }); n != 0 {
+				t.Errorf("at %q: %v allocations", locs, n)
 			}
 		}
 	}

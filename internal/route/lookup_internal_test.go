@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -261,7 +262,7 @@ func TestLookupVisitsOneGroupPerNode(t *testing.T) {
 		if visited > len(nodes) {
 			t.Errorf("%s: visited %d groups", name, visited)
 		}
-		if n := testing.AllocsPerRun(10, func() { h.chooseUncached(&Query{Function: "f", Locs: locs, Key: 1}, nil) }); n > 0 {
+		if n := allocs.PerRun(t, 10, func() { h.chooseUncached(&Query{Function: "f", Locs: locs, Key: 1}, nil) }); n > 0 {
 			t.Errorf("%s: a choice allocates %v times", name, n)
 		}
 	}

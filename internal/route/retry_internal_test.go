@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // TestBudgetBoundsRetries: in any order of calls and retries, there are at most a tenth
@@ -95,8 +97,8 @@ func TestLatencies(t *testing.T) {
 	if n := len(d.tracked()); n != maxTrackedFunctions {
 		t.Errorf("%d functions are kept", n)
 	}
-	if allocs := testing.AllocsPerRun(100, func() { d.Record("f", time.Millisecond); d.P95("f") }); allocs != 0 {
-		t.Errorf("%v allocations", allocs)
+	if n := allocs.PerRun(t, 100, func() { d.Record("f", time.Millisecond); d.P95("f") }); n != 0 {
+		t.Errorf("%v allocations", n)
 	}
 }
 

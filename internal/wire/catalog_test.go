@@ -3,12 +3,12 @@ package wire_test
 import (
 	"bytes"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -177,7 +177,7 @@ func TestCatalogTextRepairs(t *testing.T) {
 // Decoded strings alias the input, and offers share their locs.
 func TestCatalogTextAllocations(t *testing.T) {
 	text := catalogText(t, largeCatalog())
-	n := testing.AllocsPerRun(100, func() {
+	n := allocs.PerRun(t, 100, func() {
 		if _, err := wire.DecodeCatalog(text); err != nil {
 			t.Fatal(err)
 		}
@@ -208,11 +208,9 @@ func TestTextMemoryIsBounded(t *testing.T) {
 		"tags":         {catalog, "\x01\x00\x00\x00\x00" + half + strings.Repeat("\x01\x00", n/2)},
 		"what is read": {catalog, catalogText(t, &wire.Catalog{Functions: offersWith(n/5, nil)})},
 	} {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		err := row.read(row.text)
-		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > uint64(multiple*len(row.text)+slack) {
+		var err error
+		took := allocs.Bytes(t, func() { err = row.read(row.text) })
+		if took > multiple*len(row.text)+slack {
 			t.Errorf("%s: %d bytes for a text of %d", name, took, len(row.text))
 		} else {
 			t.Logf("%s: %.1f times the text, %v", name, float64(took)/float64(len(row.text)), err)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -96,11 +97,11 @@ func TestIndefiniteArgumentsHaveTheSameLimits(t *testing.T) {
 func TestDefiniteCopiesOnce(t *testing.T) {
 	text := slices.Concat([]byte{0x5f}, bytes.Repeat([]byte{0x41, 0xff}, 10_000), []byte{0xff})
 	nested := slices.Concat(bytes.Repeat([]byte{0x9f}, 500), text, bytes.Repeat([]byte{0xff}, 500))
-	if n := testing.AllocsPerRun(3, func() { _, _ = wire.Definite(nested) }); n > 15 {
+	if n := allocs.PerRun(t, 3, func() { _, _ = wire.Definite(nested) }); n > 15 {
 		t.Errorf("500 levels take %v allocations", n)
 	}
 	definite, _ := wire.Definite(nested)
-	if n := testing.AllocsPerRun(3, func() { _, _ = wire.Definite(definite) }); n > 0 {
+	if n := allocs.PerRun(t, 3, func() { _, _ = wire.Definite(definite) }); n > 0 {
 		t.Errorf("definite lengths take %v allocations", n)
 	}
 }

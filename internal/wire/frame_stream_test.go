@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -128,7 +129,7 @@ func TestStreamAllocations(t *testing.T) {
 		"write credit": func() error { f.Credit(1, 32, 1<<19); return nil },
 		"read credit":  func() error { _, _, err := wire.DecodeCredit(grant); return err },
 	} {
-		if n := testing.AllocsPerRun(100, func() {
+		if n := allocs.PerRun(t, 100, func() {
 			if err := do(); err != nil {
 				t.Fatal(err)
 			}

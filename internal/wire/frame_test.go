@@ -3,13 +3,13 @@ package wire_test
 import (
 	"bytes"
 	"math"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -64,7 +64,7 @@ func TestFrameAllocations(t *testing.T) {
 	var parts [][]byte
 	check := func(what string, limit float64, do func() error) {
 		t.Helper()
-		if n := testing.AllocsPerRun(100, func() {
+		if n := allocs.PerRun(t, 100, func() {
 			if err := do(); err != nil {
 				t.Fatal(err)
 			}
@@ -182,11 +182,9 @@ func TestFrameMemoryIsBounded(t *testing.T) {
 		t.Fatal("an empty HELLO was accepted")
 	}
 	for name, row := range hostile(n) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		err := decode(row.kind, row.body)
-		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; took > uint64(multiple*len(row.body)+slack) {
+		var err error
+		took := allocs.Bytes(t, func() { err = decode(row.kind, row.body) })
+		if took > multiple*len(row.body)+slack {
 			t.Errorf("%s: %d bytes for a frame of %d", name, took, len(row.body))
 		} else {
 			t.Logf("%s: %.1f times the frame, %v", name, float64(took)/float64(len(row.body)), err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -172,7 +173,7 @@ func TestGossipMemory(t *testing.T) {
 // read with one for each of its strings and one for its URLs.
 func TestGossipAllocations(t *testing.T) {
 	var f wire.Frame
-	if n := testing.AllocsPerRun(100, func() {
+	if n := allocs.PerRun(t, 100, func() {
 		if err := f.Gossip(tick); err != nil {
 			t.Fatal(err)
 		}
@@ -184,7 +185,7 @@ func TestGossipAllocations(t *testing.T) {
 		most   float64
 	}{{tick, 3}, {manyRecords(100), 403}} {
 		body := gossipBody(t, row.gossip)
-		if n := testing.AllocsPerRun(100, func() {
+		if n := allocs.PerRun(t, 100, func() {
 			if _, err := wire.DecodeGossip(body); err != nil {
 				t.Fatal(err)
 			}

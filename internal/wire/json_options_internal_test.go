@@ -1,11 +1,12 @@
 package wire
 
 import (
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 func TestOptionsTakeTheFastPath(t *testing.T) {
@@ -30,19 +31,17 @@ func TestOptionsTakeTheFastPath(t *testing.T) {
 func TestSlowPathDecodesArgumentsOnce(t *testing.T) {
 	large := `"` + strings.Repeat("x", 1<<20) + `"`
 	command := `{"name":"a","fun":"f","locs":null,"args":[` + large + `],"kwargs":{"k":` + large + `}`
-	allocated := func(message string) uint64 {
+	allocated := func(message string) int {
 		data := []byte(message)
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		if _, err := ParseRequest(data); err != nil {
-			t.Fatal(err)
-		}
-		runtime.ReadMemStats(&after)
-		return after.TotalAlloc - before.TotalAlloc
+		return allocs.Bytes(t, func() {
+			if _, err := ParseRequest(data); err != nil {
+				t.Fatal(err)
+			}
+		})
 	}
 	plain := allocated(`{"cmds":[` + command + `}]}`)
 	keyed := allocated(`{"refs":"strict","cmds":[` + command + `,"key":"k","target_cluster":"c"}]}`)
-	if keyed > plain+uint64(len(large)) {
+	if keyed > plain+len(large) {
 		t.Errorf("allocated %d bytes with options, and %d without", keyed, plain)
 	}
 }

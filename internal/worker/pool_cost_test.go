@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -43,7 +44,7 @@ func shardChurn(tb testing.TB, n int) (pool *Pool, churn func()) {
 func TestRegistrationCostIsConstant(t *testing.T) {
 	_, few := shardChurn(t, 80)
 	_, many := shardChurn(t, 800)
-	if a, b := testing.AllocsPerRun(50, few), testing.AllocsPerRun(50, many); b > 1.5*a {
+	if a, b := allocs.PerRun(t, 50, few), allocs.PerRun(t, 50, many); b > 1.5*a {
 		t.Errorf("%v allocations beside 80 offers, %v beside 800", a, b)
 	}
 }

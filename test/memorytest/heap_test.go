@@ -24,6 +24,7 @@ func liveHeap() int64 {
 }
 
 func TestLiveHeap(t *testing.T) {
+	testkit.Large(t)
 	for _, s := range scenarios(testLimit) {
 		for name, connect := range transports {
 			t.Run(s.name+"/"+name, func(t *testing.T) {

@@ -84,6 +84,7 @@ func TestBranchingCycleUnwindsFromDepthLimit(t *testing.T) {
 }
 
 func TestBranchingCycleFailsAcrossNodes(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		_, err := pingPong(t, 2, "graph", littleMemory).Client().Call(t.Context(), "ping")
 		wantCycleError(t, err)
@@ -126,6 +127,7 @@ func TestRecursionBeyondSlots(t *testing.T) {
 
 // The leaves of a tree do not count, and its inner calls only until they return.
 func TestTreeLimit(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := mpregtest.NewCluster(t, 1, mpregtest.Config(littleMemory)).Node(0).Server()
 		release := make(chan struct{})

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 type object = map[string]any
@@ -37,25 +37,18 @@ type workload func(tb testing.TB, n int) (run func())
 // wantLinear fails if ten times the size allocates much more than ten times the bytes.
 func wantLinear(t *testing.T, w workload, n int) {
 	t.Helper()
-	if small, large := allocated(w(t, n)), allocated(w(t, 10*n)); large > 20*small {
+	if small, large := allocs.Bytes(t, w(t, n)), allocs.Bytes(t, w(t, 10*n)); large > 20*small {
 		t.Errorf("size %d allocates %d bytes, and size %d allocates %d", n, small, 10*n, large)
 	}
 }
 
-func allocated(run func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	run()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
-
-// allocatedWarm measures run again while it exceeds limit. The race detector makes pools drop
-// a quarter of their buffers, so a single run may pay for refilling them.
-func allocatedWarm(run func(), limit uint64) uint64 {
-	n := allocated(run)
+// allocatedWarm measures run again while it exceeds limit. A garbage collection empties
+// the pools, so a single run may pay for refilling them.
+func allocatedWarm(t *testing.T, run func(), limit int) int {
+	t.Helper()
+	n := allocs.Bytes(t, run)
 	for i := 0; i < 20 && n > limit; i++ {
-		n = allocated(run)
+		n = allocs.Bytes(t, run)
 	}
 	return n
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -85,9 +86,9 @@ func TestShardCostsLessThanItsSchema(t *testing.T) {
 			few, many := w.large(t, 1), w.large(t, 1+shards)
 			few()
 			many()
-			base := allocated(few)
+			base := allocs.Bytes(t, few)
 			limit := base + shards*maxBytesPerShard
-			if n := allocatedWarm(many, limit); n > limit {
+			if n := allocatedWarm(t, many, limit); n > limit {
 				t.Errorf("each shard allocates %d bytes, want at most %d", (n-base)/shards, maxBytesPerShard)
 			}
 		})
@@ -111,7 +112,7 @@ func TestDescribeFailsBeforeEncoding(t *testing.T) {
 		}
 	}
 	run()
-	if n := allocatedWarm(run, limit); n > limit {
+	if n := allocatedWarm(t, run, limit); n > limit {
 		t.Errorf("the failure allocates %d bytes, want at most %d", n, limit)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -126,13 +127,13 @@ func TestChoosingAllocatesNothing(t *testing.T) {
 	for _, locs := range [][]string{nil, {"gpu"}, {"gpu", "x"}} {
 		q := newQuery("f", locs...)
 		for _, tried := range [][]*route.Node{nil, {&picker.env.Node.Local}} {
-			if allocs := testing.AllocsPerRun(100, func() {
+			if n := allocs.PerRun(t, 100, func() {
 				var pick Pick
 				_ = picker.Pick(&pick, q, tried)
 				pick.Start(true)
 				pick.Done(t.Context(), nil, 0)
-			}); allocs != 0 {
-				t.Errorf("at %q: %v allocations", locs, allocs)
+			}); n != 0 {
+				t.Errorf("at %q: %v allocations", locs, n)
 			}
 		}
 	}

@@ -1,0 +1,24 @@
+package testkit
+
+import (
+	"os"
+	"runtime/debug"
+	"slices"
+	"testing"
+)
+
+// Race reports whether the test runs with the race detector.
+func Race() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+}
+
+// Large marks a test of scale, such as many nodes or megabytes, that takes seconds with the race detector. It then
+// runs only with MPREG_TEST_LARGE=race, as in the stress stage of .ci/run. Without the detector it always runs.
+// Smaller tests must cover the same code.
+func Large(t testing.TB) {
+	t.Helper()
+	if Race() && os.Getenv("MPREG_TEST_LARGE") != "race" {
+		t.Skip("with the race detector, this large test needs MPREG_TEST_LARGE=race")
+	}
+}
