@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
@@ -62,7 +63,7 @@ func allocationsPerPost(t *testing.T, address string) float64 {
 	request := []byte("POST /call/add HTTP/1.1\r\nHost: " + address + "\r\nAuthorization: Bearer token\r\n" +
 		"Content-Type: application/json\r\nContent-Length: 5\r\n\r\n[1,2]")
 	reader := bufio.NewReader(conn)
-	return testing.AllocsPerRun(500, func() {
+	return allocs.PerRun(t, 500, func() {
 		_, err := conn.Write(request)
 		testkit.Must(t, err)
 		response, err := http.ReadResponse(reader, nil)

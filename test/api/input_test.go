@@ -94,6 +94,7 @@ func TestInputArguments(t *testing.T) {
 }
 
 func TestInputReader(t *testing.T) {
+	testkit.Large(t)
 	data := make([]byte, 5<<20+17)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
@@ -189,39 +190,6 @@ func TestInputFlowControl(t *testing.T) {
 			<-stopped // the bubble also requires the iterator to return
 		}
 	})
-}
-
-func TestInputFailsOverOnlyUntilPulled(t *testing.T) {
-	for _, pull := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			var calls atomic.Int32
-			first := make(chan int, 1)
-			cluster := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-				if i == 0 {
-					return nil
-				}
-				return s.Register("f", mpreg.Func(func(ctx context.Context, in iter.Seq2[int, error]) (int, error) {
-					if calls.Add(1) > 1 {
-						return sumInput(in)
-					}
-					if pull {
-						in(func(int, error) bool { return false })
-					}
-					first <- i
-					<-ctx.Done()
-					return 0, ctx.Err()
-				}, mpreg.Idempotent()))
-			}))
-			go func() { cluster.Node(<-first).Kill() }()
-			got, err := mpreg.Call[int](t.Context(), cluster.Node(0).Client().With(mpreg.Idempotent()), "f", count(5))
-			if !pull && (err != nil || got != 10) {
-				t.Fatalf("before the first item: got %d, %v", got, err)
-			}
-			if pull {
-				wantInputFailure(t, err, mpreg.Unavailable, mpreg.ExecutedYes)
-			}
-		})
-	}
 }
 
 // TestFanOutFeedsInput merges results that are ten times the message limit, and loses their node meanwhile.

@@ -107,6 +107,7 @@ func joinSlowly(t *testing.T, c *mpregtest.Cluster, down *downlink) *mpreg.Serve
 }
 
 func TestSlowJoinDownloadsEachCatalogOnce(t *testing.T) {
+	testkit.Large(t)
 	for _, tt := range []struct {
 		name        string
 		nodes, size int

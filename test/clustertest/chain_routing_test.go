@@ -36,6 +36,7 @@ func sleepStep(d time.Duration) chainStep {
 }
 
 func TestChainAvoidsBadFollower(t *testing.T) {
+	testkit.Large(t)
 	const requests, tolerated = 200, 40
 	for name, test := range map[string]struct {
 		takes, timeout, interval time.Duration // an interval of 0 makes the requests sequential

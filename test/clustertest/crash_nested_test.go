@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -141,10 +142,16 @@ func TestRetriesTakeTurns(t *testing.T) {
 	}
 }
 
+var crashSeeds = flag.Uint64("crash.seeds", 0, "how many seeds TestFatalNestedCallCostsTwoWorkers runs")
+
 // TestFatalNestedCallCostsTwoWorkers spreads chains of nested calls over random nodes and workers. One chain ends in a fatal
-// call, and the others must succeed without a long wait.
+// call, and the others must succeed without a long wait. It searches for bad goroutine schedules, which a seed
+// does not fix, so only the stress stage runs it. What it finds gets a test like TestRetriesTakeTurns.
 func TestFatalNestedCallCostsTwoWorkers(t *testing.T) {
-	for seed := range uint64(40) {
+	if *crashSeeds == 0 {
+		t.Skip("this test needs -crash.seeds")
+	}
+	for seed := range *crashSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))

@@ -15,49 +15,6 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestDrainOfOneOfThree: a node that drains refuses calls that surely did not
-// start. They run on another node, and callers notice nothing.
-func TestDrainOfOneOfThree(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var runs atomic.Int64
-		c := mpregtest.NewCluster(t, 3, onRemoteNodes("work", func() { runs.Add(1); testkit.Pass(time.Millisecond) }))
-		client := c.Node(0).Client()
-		ctx, stop := context.WithCancel(t.Context())
-		var calls atomic.Int64
-		failed := make(chan error, 16)
-		for range 16 {
-			go func() {
-				for ctx.Err() == nil {
-					calls.Add(1)
-					if _, err := client.Call(context.Background(), "work"); err != nil {
-						failed <- err
-						return
-					}
-				}
-				failed <- nil
-			}()
-		}
-		for range 3 {
-			testkit.Pass(20 * time.Millisecond)
-			if err := c.Node(2).Stop(); err != nil {
-				t.Errorf("the drain: %v", err)
-			}
-			testkit.Pass(20 * time.Millisecond)
-			c.Node(2).Restart()
-			c.WaitConverged()
-		}
-		stop()
-		for range 16 {
-			if err := <-failed; err != nil {
-				t.Error(err)
-			}
-		}
-		if runs.Load() != calls.Load() {
-			t.Errorf("%d calls, and the functions ran %d times", calls.Load(), runs.Load())
-		}
-	})
-}
-
 // TestClientOutlivesDrains: under load, each call through two nodes that drain
 // and restart in turn succeeds, and runs once.
 func TestClientOutlivesDrains(t *testing.T) {

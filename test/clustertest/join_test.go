@@ -109,6 +109,7 @@ func TestUnknownFunctionAtJoiningNode(t *testing.T) {
 }
 
 func TestReadyNodeAndPeersKnowEachOther(t *testing.T) {
+	testkit.Large(t)
 	for _, nodes := range []int{3, 24} {
 		for _, unreachable := range []bool{false, true} {
 			inBubble(t, fmt.Sprintf("%d nodes, unreachable %t", nodes, unreachable), func(t *testing.T) {

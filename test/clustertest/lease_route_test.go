@@ -120,6 +120,7 @@ func (c *routeCluster) stopPromptly(i int) {
 // In a cluster that is no full mesh, a coordinator has no standing connection to most holders, and can have none to
 // some. Their results outlast minutes of waiting, and a restart of every second holder.
 func TestStoredResultsOutlastSlowCommandInLargeCluster(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const nodes, firstUnreachable = 20, 16
 		c := newRouteCluster(t, nodes, unreachableFrom(firstUnreachable))

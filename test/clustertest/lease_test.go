@@ -95,6 +95,7 @@ func sumBytes(data []byte) (total int) {
 // TestLargeIntermediates: in a chain of three nodes each large result moves
 // once, directly to the node that uses it. The coordinator carries none.
 func TestLargeIntermediates(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newLargeCluster(t, 4, map[int][]string{1: {"make"}, 2: {"turn"}, 3: {"sum"}})
 		c.WaitConverged()

@@ -97,6 +97,7 @@ func TestStoppedShardIsReported(t *testing.T) {
 
 // The withdrawal must reach nodes that have no connection to the provider, even if they have to pull its catalog.
 func TestShardWithdrawnJustBeforeStop(t *testing.T) {
+	testkit.Large(t)
 	for name, withdraw := range map[string]func(*mpreg.Server) error{
 		"unregistered": func(s *mpreg.Server) error {
 			s.Unregister("shard")

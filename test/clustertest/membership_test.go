@@ -51,6 +51,7 @@ func TestChain(t *testing.T) {
 // TestOneNodeIsEnough: each of forty nodes is told of one other, and can call
 // all of them. It has no link to most of them.
 func TestOneNodeIsEnough(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const n = 40
 		c := mpregtest.NewCluster(t, n, mpregtest.Setup(whereabout), mpregtest.Config(func(i int, cfg *mpreg.Config) {

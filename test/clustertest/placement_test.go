@@ -66,6 +66,7 @@ func TestPrefer(t *testing.T) {
 // TestPreferOverloaded: calls leave a preferred node that has become much slower than others, and come back
 // when it is well again.
 func TestPreferOverloaded(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {

@@ -19,6 +19,7 @@ import (
 // half of its fair share 30 s after it has recovered. Calls come over a link, so node 0 relays
 // those that it does not run.
 func TestNodeRecovers(t *testing.T) {
+	testkit.Large(t)
 	troubles := map[string]func(context.Context) error{
 		"slow":     func(context.Context) error { testkit.Pass(3 * time.Second); return nil },
 		"timeouts": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },

@@ -73,6 +73,7 @@ func TestReplicaWithMoreLocsTakesOver(t *testing.T) {
 // TestWideRequestsSurviveDeparture checks that far more calls than the retry budget covers move to the other
 // replica, also if a concurrency limit throttles the requests.
 func TestWideRequestsSurviveDeparture(t *testing.T) {
+	testkit.Large(t)
 	const shards, requests = 300, 3
 	for fault, inject := range map[string]func(*mpregtest.Node){
 		"crash": (*mpregtest.Node).Kill,
@@ -191,6 +192,7 @@ func TestKeyIgnoresBadInput(t *testing.T) {
 // TestPreferLeavesBrokenZone checks that calls leave a zone of three nodes for a single node with more locs,
 // and return after the repair. A call starts every 20 ms, whether or not earlier ones have ended.
 func TestPreferLeavesBrokenZone(t *testing.T) {
+	testkit.Large(t)
 	const calls, outside = 400, 4
 	for _, fault := range []string{"errors", "timeouts", "cancellations", "no deadline"} {
 		t.Run(fault, func(t *testing.T) {

@@ -161,6 +161,7 @@ func TestRequireShards(t *testing.T) {
 
 // TestWildcardOnJoiningNode: at no moment after its start does a node answer with only some of the shards.
 func TestWildcardOnJoiningNode(t *testing.T) {
+	testkit.Large(t)
 	for _, nodes := range []int{3, 20} {
 		for delay := time.Duration(0); delay <= 120*time.Millisecond; delay += 15 * time.Millisecond {
 			synctest.Test(t, func(t *testing.T) {

@@ -80,6 +80,7 @@ func (w *workload) run(calls, callers int) (failed int64, share []float64) {
 // share again soon after it has recovered. Balancing alone does that; the node
 // is not ejected.
 func TestSlowNode(t *testing.T) {
+	testkit.Large(t)
 	for _, callers := range []int{1, 8, 64} {
 		for _, local := range []bool{false, true} {
 			t.Run(fmt.Sprintf("callers=%d/this_node=%v", callers, local), func(t *testing.T) {

@@ -78,6 +78,7 @@ func TestRelayThroughOnlyNeighbor(t *testing.T) {
 // TestRelayAroundBrokenLink: all others reach both, and pass calls on between them. No call
 // waits until a dial has timed out, not even the first.
 func TestRelayAroundBrokenLink(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const n = 20
 		c := mpregtest.NewCluster(t, n, mpregtest.Setup(whereabout))

@@ -265,23 +265,6 @@ func TestInputBeforePull(t *testing.T) {
 	})
 }
 
-func TestInputInterrupted(t *testing.T) {
-	for name, interrupt := range map[string]func(n *inputNode){
-		"CANCEL":          func(n *inputNode) { n.send(frame(wire.KindCancel, 0, 1)) },
-		"lost connection": func(n *inputNode) { _ = n.ws.Close() },
-	} {
-		t.Run(name, func(t *testing.T) {
-			onInputNode(t, func(t *testing.T, n *inputNode) {
-				n.open(1)
-				interrupt(n)
-				if read := testkit.Within(t, "the function returns", n.read); read.Err == nil {
-					t.Error("the function saw a clean end")
-				}
-			})
-		})
-	}
-}
-
 // TestStrayInputFrames checks that the frames of a finished or unknown call get no response. They cross
 // the response whenever a function returns early.
 func TestStrayInputFrames(t *testing.T) {

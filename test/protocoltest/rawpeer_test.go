@@ -22,6 +22,9 @@ type rawPeer struct {
 	ws     *websocket.Conn
 	rest   []byte // frames of the message that was read last
 	lastID uint64 // of the calls that check whether the link works
+
+	// ignoresCredit is for tests in which it depends on timing whether the other end gives credit.
+	ignoresCredit bool
 }
 
 // dialFrames opens a link that carries frames, and sends nothing on it.
@@ -75,7 +78,8 @@ func (p *rawPeer) hello() *wire.Hello {
 func (p *rawPeer) next() (wire.FrameHeader, []byte, error) {
 	for {
 		h, body, err := p.any()
-		if err != nil || h.Kind != wire.KindGossip && h.Kind != wire.KindOthers {
+		ignored := h.Kind == wire.KindGossip || h.Kind == wire.KindOthers || h.Kind == wire.KindCredit && p.ignoresCredit
+		if err != nil || !ignored {
 			return h, body, err
 		}
 	}

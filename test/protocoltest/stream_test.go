@@ -94,6 +94,7 @@ func TestCreditForFixedWindow(t *testing.T) {
 // executed, and the node is told. Other calls are not affected.
 func TestBadStreams(t *testing.T) {
 	c, p := clientOf(t, nodeHello("A", 1))
+	p.ignoresCredit = true
 	many := func(id uint64) [][]byte {
 		frames := make([][]byte, 65)
 		for i := range frames {
@@ -216,6 +217,7 @@ func TestStreamEnds(t *testing.T) {
 // TestAbandonedStreams: leaving the loop in any way cancels the call.
 func TestAbandonedStreams(t *testing.T) {
 	c, p := clientOf(t, nodeHello("A", 1))
+	p.ignoresCredit = true
 	for name, leave := range map[string]func(){
 		"panic": func() { panic("in the loop") },
 		"exit":  runtime.Goexit,

@@ -116,6 +116,9 @@ func TestWorkerForCallerEnds(t *testing.T) {
 			t.Errorf("got %s", text)
 		}
 	}
+	if _, _, err := w.ReadMessage(); !websocket.IsCloseError(err, websocket.CloseGoingAway) {
+		t.Errorf("the worker's link ended with %v", err)
+	}
 	if end := testkit.Within(t, "the end of Serve", ended); end.Err != nil {
 		t.Error(end.Err)
 	}
