@@ -1,13 +1,17 @@
 package conformance_test
 
 import (
+	"flag"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
 	"go.uber.org/goleak"
 )
+
+var fullMatrix = flag.Bool("conformance.full", false, "run each caller and executor in both profiles")
 
 func TestMain(m *testing.M) {
 	registerErrors()
@@ -60,15 +64,19 @@ type path struct {
 	executor string
 	profile  string
 
+	// byDefault is true in one profile of each caller and executor. The profiles alternate, so that
+	// every caller and every executor runs in both.
+	byDefault bool
+
 	callerScript, workerScript *script // of SDKs, once the path's test has started
 }
 
 func paths() []path {
 	var all []path
-	for _, c := range callers {
-		for _, e := range append([]string{local, remote}, c.workers...) {
-			for _, p := range profiles {
-				all = append(all, path{caller: c, executor: e, profile: p})
+	for i, c := range callers {
+		for j, e := range append([]string{local, remote}, c.workers...) {
+			for k, p := range profiles {
+				all = append(all, path{caller: c, executor: e, profile: p, byDefault: (i+j)%len(profiles) == k})
 			}
 		}
 	}
@@ -112,10 +120,20 @@ func TestConformance(t *testing.T) {
 	running.Wait()
 }
 
+// pathsAreNamed reports whether -run selects paths. Skipping one of those would pass for a success.
+func pathsAreNamed() bool {
+	levels := strings.Split(flag.Lookup("test.run").Value.String(), "/")
+	return len(levels) > 1 && levels[1] != ""
+}
+
 // testPath runs the scenarios in sequence, on one cluster and one connection.
 func testPath(t *testing.T, p path) {
-	if testing.Short() && !slices.Contains(shortPaths, p.String()) {
+	switch {
+	case *fullMatrix, pathsAreNamed():
+	case testing.Short() && !slices.Contains(shortPaths, p.String()):
 		t.Skip("-short runs only shortPaths")
+	case !testing.Short() && !p.byDefault:
+		t.Skip("-conformance.full runs this path")
 	}
 	if p.caller.name == stubsCaller && grpcStubs == nil {
 		t.Skip("TestStubsConform in test/integrations runs this path")

@@ -54,6 +54,29 @@ func TestShortPathsExist(t *testing.T) {
 	}
 }
 
+// TestDefaultPaths checks that a run without flags has every pair of a caller and an executor once, and
+// every caller and every executor in both profiles.
+func TestDefaultPaths(t *testing.T) {
+	runs := make(map[[2]string]int)
+	for _, p := range paths() {
+		if p.byDefault {
+			runs[[2]string{p.caller.name, p.executor}]++
+			runs[[2]string{p.caller.name, p.profile}]++
+			runs[[2]string{p.executor, p.profile}]++
+		}
+	}
+	for _, p := range paths() {
+		if n := runs[[2]string{p.caller.name, p.executor}]; n != 1 {
+			t.Errorf("%s runs %d times with %s, want once", p.caller.name, n, p.executor)
+		}
+		for _, name := range []string{p.caller.name, p.executor} {
+			if runs[[2]string{name, p.profile}] == 0 {
+				t.Errorf("%s never runs in the profile %s", name, p.profile)
+			}
+		}
+	}
+}
+
 func (s scenario) matches(pattern string) bool {
 	ok, _ := filepath.Match(pattern, s.name)
 	return ok
