@@ -28,7 +28,7 @@ import (
 
 // releasedHash is the hash of the files in testdata/released. It changes only when a
 // release adds its vectors; test/releasetest checks that none is missing.
-const releasedHash = "ec1dd9618dc6048e694acba6b0570cf529c8a05bd9b6a88a0c45662ff559168a"
+const releasedHash = "fed48db978ae98d19ed8d167a2fa490508328e8b930d60781912d25d23cc24fc"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()

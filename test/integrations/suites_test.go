@@ -5,8 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 
@@ -44,7 +42,7 @@ func TestStubsConform(t *testing.T) {
 func goTest(t *testing.T, args ...string) string {
 	t.Helper()
 	flags := []string{"test", "-count=1"}
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if testkit.Race() {
 		flags = append(flags, "-race")
 	}
 	cmd := exec.CommandContext(t.Context(), "go", append(flags, args...)...)

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -58,12 +59,12 @@ func wantMissingCodec(t *testing.T, what string, err error) {
 	}
 }
 
-// TestBinaryCodec checks that a released node, which lacks the binary codec, says so and runs nothing, that its calls go
+// TestBinaryCodec checks that a released node that lacks the binary codec says so and runs nothing, that its calls go
 // to a provider that has the codec, and that it relays them.
 func TestBinaryCodec(t *testing.T) {
 	field := &typepb.Field{JsonName: "a"}
 	field.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 7))
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	eachCommit(t, []string{firstRelease, secondRelease, thirdRelease}, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		today := beside(t, released, map[string]any{
 			"add":    func(a, b int) int { return a + b },
@@ -93,7 +94,29 @@ func TestBinaryCodec(t *testing.T) {
 	})
 }
 
-// TestBinaryInputStream checks that a released node does not start a function whose only argument is a stream of binary items.
+// TestBinaryCodecAcrossVersions checks that a release with the binary codec runs and relays its calls.
+func TestBinaryCodecAcrossVersions(t *testing.T) {
+	field := &typepb.Field{JsonName: "a", Number: 3}
+	eachModernRelease(t, func(t *testing.T, old, _ *version) {
+		released := serve(t, old, "old-1", settings{})
+		today := beside(t, released, map[string]any{"mirror": func(f *typepb.Field) *typepb.Field { return f }})
+		for _, url := range []string{released.url, today.URL()} {
+			client := binaryClient(t, url)
+			if name, err := mpreg.Call[string](t.Context(), client, "field_name", field); name != "a" || err != nil {
+				t.Errorf("a released function through %s: got %q, %v", url, name, err)
+			}
+			if n, err := mpreg.Call[int](t.Context(), client, "count_fields", slices.Values([]*typepb.Field{field, field})); n != 2 || err != nil {
+				t.Errorf("an input stream through %s: got %d, %v", url, n, err)
+			}
+			if got, err := mpreg.Call[*typepb.Field](t.Context(), client, "mirror", field); !proto.Equal(got, field) || err != nil {
+				t.Errorf("today's function through %s: got %v, %v", url, got, err)
+			}
+		}
+	})
+}
+
+// TestBinaryInputStream checks that a node without the codec does not start a function whose only argument is a stream
+// of binary items.
 func TestBinaryInputStream(t *testing.T) {
 	fields := func(yield func(*typepb.Field, error) bool) { yield(&typepb.Field{}, nil) }
 	count := func(in iter.Seq2[*typepb.Field, error]) (n int, err error) {
@@ -102,7 +125,7 @@ func TestBinaryInputStream(t *testing.T) {
 		}
 		return n, err
 	}
-	eachRecentRelease(t, func(t *testing.T, old, _ *version) {
+	eachCommit(t, []string{thirdRelease}, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		today := beside(t, released, map[string]any{
 			"count_fields": count,

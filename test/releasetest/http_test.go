@@ -119,6 +119,12 @@ var recentExactRequests = []request{
 	{"POST /run", partialGraph, ""},
 }
 
+// modernExactRequests are the exactRequests that thirdRelease does not support.
+var modernExactRequests = []request{
+	{"POST /call/add?each=backend", "[1,2]", ""},
+	{"POST /call/add?each=back*", "[1,2]", ""},
+}
+
 const partialGraph = `{"refs":"strict","cmds":[{"name":"a","fun":"add","args":[1,2],"at_each":["backend","nowhere"],"optional":{"fallback":0}}]}`
 
 func gzipped(text string) string {
@@ -202,6 +208,9 @@ func TestHTTP(t *testing.T) {
 		if !old.early {
 			exact = slices.Concat(exact, recentExactRequests)
 			shaped = slices.Concat(shaped, recentShapeRequests)
+		}
+		if old.modern {
+			exact = slices.Concat(exact, modernExactRequests)
 		}
 		for _, r := range exact {
 			if got, want := compare(r, http.StatusOK); got.body != want.body {

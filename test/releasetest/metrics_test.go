@@ -20,7 +20,7 @@ func TestMetrics(t *testing.T) {
 }
 
 // metricsWorkload returns a node that has a CA, has handled local, forwarded, remote, failed and
-// canceled calls, and has lost a provider.
+// canceled calls, has lost a provider and a peer, and supervises workers.
 func metricsWorkload(t *testing.T, v *version) *node {
 	t.Helper()
 	n := serve(t, v, "measured", settings{ca: testkit.NewCA(t).File})
@@ -36,6 +36,12 @@ func metricsWorkload(t *testing.T, v *version) *node {
 		worker.hear(`{"r":"ADDED"}`)
 		worker.Close()
 	}
+	for _, program := range []string{`"cat"`, `"false"`} { // one runs, and one crashes
+		n.mustDo(request{route: "POST /call/supervise?at=measured", body: program})
+	}
+	crashing := serve(t, v, "crashing", settings{peers: []*node{n}})
+	n.awaitRoutes(crashing)
+	testkit.Must(t, crashing.cmd.Process.Kill())
 	ws := dial(t, n)
 	ws.say(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"stuck","locs":["measured"]}]}`)
 	running(t, []*process{n.process})

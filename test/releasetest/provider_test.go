@@ -30,6 +30,15 @@ claims = { groups = "data" }
 call = ["echo"]
 `
 
+// withoutAudience is an entry that thirdRelease rejects.
+const withoutAudience = `
+[[caller]]
+name = "batch"
+claims = { client_id = "batch" }
+without_audience = true
+call = ["echo"]
+`
+
 // TestIdentityProvider checks that both versions accept the JWTs of a provider with a private CA.
 func TestIdentityProvider(t *testing.T) {
 	eachRecentRelease(t, func(t *testing.T, old, today *version) {
@@ -49,14 +58,22 @@ func TestIdentityProvider(t *testing.T) {
 		ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw})
 		testkit.Must(t, os.WriteFile(filepath.Join(dir, "ca.pem"), ca, 0o600))
 		file := filepath.Join(dir, "access.toml")
-		testkit.Must(t, os.WriteFile(file, fmt.Appendf(nil, providerAccess, provider.URL), 0o600))
+		expiry := time.Now().Add(time.Hour).Unix()
+		text := fmt.Sprintf(providerAccess, provider.URL)
+		callers := []jwt.MapClaims{{"iss": provider.URL, "aud": "mpreg", "groups": "data", "exp": expiry}}
+		if old.modern {
+			text += withoutAudience
+			callers = append(callers, jwt.MapClaims{"iss": provider.URL, "client_id": "batch", "exp": expiry})
+		}
+		testkit.Must(t, os.WriteFile(file, []byte(text), 0o600))
 
-		claims := jwt.MapClaims{"iss": provider.URL, "aud": "mpreg", "groups": "data", "exp": time.Now().Add(time.Hour).Unix()}
-		token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
-		testkit.Must(t, err)
 		for _, v := range []*version{old, today} {
 			n := serveCommand(t, v, v.name, "--access", file)
-			n.mustDo(request{"POST /call/echo", "1", "Authorization: Bearer " + token})
+			for _, claims := range callers {
+				token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
+				testkit.Must(t, err)
+				n.mustDo(request{"POST /call/echo", "1", "Authorization: Bearer " + token})
+			}
 			n.leave()
 		}
 	})

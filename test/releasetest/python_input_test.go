@@ -7,7 +7,7 @@ import (
 )
 
 // TestPythonInputsWithReleasedNodes checks that a released node passes a list to a function that takes an input
-// stream, and that its rejection of a stream says why and leaves the source unread.
+// stream, and either passes a stream too, or says why not and leaves the source unread.
 func TestPythonInputsWithReleasedNodes(t *testing.T) {
 	const script = `import asyncio, sys, mpreg
 
@@ -21,7 +21,7 @@ async def main():
     cluster, source = worker.cluster.options(wait=True), iter([1, 2])
     print(await cluster.call("add_up", [1, 2]))
     try:
-        await cluster.call("add_up", source)
+        print(await cluster.call("add_up", source))
     except mpreg.Error as error:
         print(error.message.partition(":")[0], error.executed, list(source))
     await worker.leave()
@@ -30,7 +30,10 @@ async def main():
 asyncio.run(main())`
 	eachRelease(t, func(t *testing.T, old, _ *version) {
 		python, node := testkit.Python(t), serve(t, old, "old-node", settings{})
-		const want = "3\nthe node is too old for input streams no [1, 2]\n"
+		want := "3\nthe node is too old for input streams no [1, 2]\n"
+		if old.modern {
+			want = "3\n3\n"
+		}
 		if got := python.Run(t, "-c", script, node.url); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}

@@ -157,7 +157,7 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // TestRollingUpgrade does the same from a release to the working tree, with the clients of that release.
-// The only calls that may fail are those that a released node rejects itself: during its drain, those that its
+// The only calls that may fail are those that a node of thirdRelease rejects itself: during its drain, those that its
 // functions make through Server.Client.
 func TestRollingUpgrade(t *testing.T) {
 	eachRecentRelease(t, func(t *testing.T, old, today *version) {
@@ -165,8 +165,8 @@ func TestRollingUpgrade(t *testing.T) {
 		var failures []failedCall
 		for range *rolloutRounds {
 			d := deploy(t, old)
-			rollOut := d.rollOutPerService // released nodes confirm no catalog, so readiness takes seconds
-			if *serialUpgrade {
+			rollOut := d.rollOutPerService // nodes of thirdRelease confirm no catalog, so readiness takes seconds
+			if old.modern || *serialUpgrade {
 				rollOut = d.rollOut
 			}
 			n, failed := d.underLoad(old, func() { rollOut(today) })
@@ -175,8 +175,11 @@ func TestRollingUpgrade(t *testing.T) {
 			d.stop()
 		}
 		t.Log(summarize(calls, failures))
-		if unexpected := slices.DeleteFunc(failures, failedCall.rejectedByOldCaller); len(unexpected) > 0 {
-			t.Errorf("apart from rejections by released nodes, %s", summarize(calls, unexpected))
+		if !old.modern {
+			failures = slices.DeleteFunc(failures, failedCall.rejectedByOldCaller)
+		}
+		if len(failures) > 0 {
+			t.Errorf("apart from the rejections that the release is known for, %s", summarize(calls, failures))
 		}
 	})
 }

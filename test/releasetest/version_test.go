@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -24,6 +25,9 @@ const (
 	// secondRelease has no input streams, attachments, for_each, require_shards, mpregproto,
 	// identity providers or "mpreg check".
 	secondRelease = "fee978a4ff8487cbbe3568ad6377ef5811780948"
+
+	// thirdRelease has no binary codec, input streams of SDKs, "?each=" or "without_audience".
+	thirdRelease = "7187a29565e5b66a9e1b473756a42a11010064fd"
 )
 
 // buildTags remove from testdata/program what a release cannot compile.
@@ -34,20 +38,17 @@ type version struct {
 	name    string // "old" for a release, "new" for the working tree
 	first   bool   // it is firstRelease
 	early   bool   // it is firstRelease or secondRelease
+	modern  bool   // it is later than thirdRelease
 	tree    string // source directory
 	program string // testdata/program, compiled against it
 	command string // its mpreg binary
 }
 
 // releases returns the commits in .ci/released, oldest first.
-func releases(t *testing.T) (commits []string) {
+func releases(t *testing.T) []string {
 	t.Helper()
-	for line := range strings.Lines(readFile(t, root, ".ci", "released")) {
-		if commit, _, _ := strings.Cut(strings.TrimSpace(line), " "); commit != "" && commit != "#" {
-			commits = append(commits, commit)
-		}
-	}
-	if len(commits) < 3 || commits[0] != firstRelease || commits[1] != secondRelease {
+	commits := testkit.Releases(t)
+	if len(commits) < 4 || !slices.Equal(commits[:3], []string{firstRelease, secondRelease, thirdRelease}) {
 		t.Fatalf(".ci/released is missing releases: it lists %q", commits)
 	}
 	return commits
@@ -77,6 +78,12 @@ func eachRecentRelease(t *testing.T, test func(t *testing.T, old, today *version
 	eachCommit(t, releases(t)[2:], test)
 }
 
+// eachModernRelease is eachRelease for features that thirdRelease lacks.
+func eachModernRelease(t *testing.T, test func(t *testing.T, old, today *version)) {
+	t.Helper()
+	eachCommit(t, releases(t)[3:], test)
+}
+
 // bothWays runs test with the two versions in either order.
 func bothWays(t *testing.T, old, today *version, test func(t *testing.T, v, other *version)) {
 	t.Helper()
@@ -89,13 +96,7 @@ func eachCommit(t *testing.T, commits []string, test func(t *testing.T, old, tod
 	testkit.SkipIfShort(t, "builds of the releases")
 	for _, commit := range commits {
 		t.Run(commit[:7], func(t *testing.T) {
-			released, err := unpacked(commit)
-			if err != nil && os.Getenv("MPREG_TEST_RELEASED") != "require" {
-				t.Skip(err)
-			}
-			if err != nil {
-				t.Fatal("MPREG_TEST_RELEASED=require wants it: ", err)
-			}
+			released := testkit.Unpack(t, commit, scratch)
 			today, err := built("new", root)
 			if err != nil {
 				t.Fatal(err)
@@ -107,22 +108,6 @@ func eachCommit(t *testing.T, commits []string, test func(t *testing.T, old, tod
 			test(t, old, today)
 		})
 	}
-}
-
-// unpacked returns the source of a commit. Go's build cache is keyed by directory, so .ci/run passes
-// the one in which it has already compiled the releases.
-func unpacked(commit string) (string, error) {
-	if dir := os.Getenv("MPREG_TEST_RELEASED_DIR"); dir != "" {
-		return filepath.Join(dir, commit), nil
-	}
-	return once("source of "+commit, func() (string, error) {
-		dir := filepath.Join(scratch, commit)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			return "", err
-		}
-		_, err := output(exec.Command(filepath.Join(root, ".ci", "unpack"), commit, dir))
-		return dir, err
-	})
 }
 
 // built compiles a version, and the program as a module of its own that uses it.
@@ -145,6 +130,7 @@ func built(name, tree string) (*version, error) {
 			name:    name,
 			first:   commit == firstRelease,
 			early:   commit == firstRelease || commit == secondRelease,
+			modern:  !slices.Contains([]string{firstRelease, secondRelease, thirdRelease}, commit),
 			tree:    tree,
 			program: filepath.Join(dir, "program"),
 			command: filepath.Join(dir, "mpreg"),

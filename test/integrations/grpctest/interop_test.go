@@ -108,15 +108,22 @@ func TestInterop(t *testing.T) {
 			return mpreggrpc.Conn{Client: nodetest.Connect(t, relay.URL())}
 		},
 		"gateway": func(t *testing.T, relay *mpreg.Server) grpc.ClientConnInterface {
-			return dial(t, serveGateway(t, relay), plaintext, grpc.WithStreamInterceptor(cancelBeforeClose))
+			return dialGateway(t, serveGateway(t, relay))
 		},
 	} {
-		t.Run(way, func(t *testing.T) {
-			conn := connect(t, newRelay(t))
-			for name, c := range interopCases {
-				t.Run(name, func(t *testing.T) { testkit.Must(t, c.run(t, conn)) })
-			}
-		})
+		t.Run(way, func(t *testing.T) { testCases(t, connect(t, newRelay(t))) })
+	}
+}
+
+func dialGateway(t *testing.T, address string) *grpc.ClientConn {
+	return dial(t, address, plaintext, grpc.WithStreamInterceptor(cancelBeforeClose))
+}
+
+// testCases runs all cases, once the service can be reached.
+func testCases(t *testing.T, conn grpc.ClientConnInterface) {
+	testkit.Eventually(t, "the service responds", func() bool { return interopCases["empty_unary"].run(t, conn) == nil })
+	for name, c := range interopCases {
+		t.Run(name, func(t *testing.T) { testkit.Must(t, c.run(t, conn)) })
 	}
 }
 

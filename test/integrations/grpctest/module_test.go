@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -159,7 +158,7 @@ func (s shell) version(t *testing.T, module string) string {
 func (s shell) build(t *testing.T, verb string, args ...string) string {
 	t.Helper()
 	flags := []string{verb, "-mod=mod"}
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if testkit.Race() {
 		flags = append(flags, "-race")
 	}
 	return s.run(t, "go", append(flags, args...)...)

@@ -1,0 +1,64 @@
+package grpctest_test
+
+import (
+	"bufio"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/mpreggrpc"
+)
+
+// TestReleased runs the interoperability cases between each release that has mpreggrpc and the working tree: with
+// released stubs and gateways in front of today's service, and the reverse.
+func TestReleased(t *testing.T) {
+	testkit.SkipIfShort(t, "builds of the releases")
+	for _, commit := range testkit.Releases(t)[3:] { // the first three have no mpreggrpc
+		t.Run(commit[:7], func(t *testing.T) {
+			peer := filepath.Join(t.TempDir(), "peer")
+			module := shell{dir: filepath.Join(testkit.Unpack(t, commit, t.TempDir()), "test", "integrations")}
+			module.build(t, "build", "-o", peer, testkit.Root("test", "integrations", "grpctest", "testdata", "peer", "main.go"))
+
+			t.Run("old stubs", func(t *testing.T) {
+				if got := new(shell).run(t, peer, "stubs", newRelay(t).URL()); got != "passed\n" {
+					t.Errorf("printed %q", got)
+				}
+			})
+			t.Run("old gateway", func(t *testing.T) {
+				testCases(t, dialGateway(t, startPeer(t, peer, "gateway", newRelay(t).URL())))
+			})
+			t.Run("old service", func(t *testing.T) {
+				url := startPeer(t, peer, "service")
+				relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{url}})
+				for way, conn := range map[string]grpc.ClientConnInterface{
+					"new stubs":         mpreggrpc.Conn{Client: nodetest.Connect(t, url, mpreg.WithoutDiscovery())},
+					"new stubs relayed": mpreggrpc.Conn{Client: nodetest.Connect(t, relay.URL(), mpreg.WithoutDiscovery())},
+					"new gateway":       dialGateway(t, serveGateway(t, relay)),
+				} {
+					t.Run(way, func(t *testing.T) { testCases(t, conn) })
+				}
+			})
+		})
+	}
+}
+
+// startPeer runs a program until the test ends, and returns the first line that it prints.
+func startPeer(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	cmd := new(shell).command(t, program, args...)
+	cmd.Stderr = t.Output()
+	_, err := cmd.StdinPipe()
+	testkit.Must(t, err)
+	stdout, err := cmd.StdoutPipe()
+	testkit.Must(t, err)
+	testkit.Must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
+	line, err := bufio.NewReader(stdout).ReadString('\n')
+	testkit.Must(t, err)
+	return strings.TrimSpace(line)
+}
