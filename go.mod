@@ -2,6 +2,15 @@ module github.com/mpreg/mpreg
 
 go 1.26.0
 
+// These suites run nothing with -short, so ./... does not even link them. Name one to run it.
+ignore (
+	./test/chaos
+	./test/clienttest
+	./test/hosttest
+	./test/proxytest
+	./test/releasetest
+)
+
 // Some npm packages contain Go files.
 ignore node_modules
 

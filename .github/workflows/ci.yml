@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [static, short, 32bit, race, modules, fuzz]
+        stage: [static, short, 32bit, long, race, modules]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -32,10 +32,25 @@ jobs:
         with:
           go-version-file: go.mod
       # As root, who may install what is missing, and build networks of hosts.
-      # The fuzz job has time to spare while the others run.
-      - run: sudo env "PATH=$PATH" "HOME=$HOME" "FUZZ_BASE=$FUZZ_BASE" FUZZ_BUDGET=300 .ci/run "$STAGE"
+      - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run "$STAGE"
         env:
           STAGE: ${{ matrix.stage }}
+
+  # It may find a bug that is older than the change, so no other job depends on it.
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # to find the changed packages
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: .ci/run fuzz
+        env:
+          FUZZ_BUDGET: 300
           FUZZ_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
   dist:

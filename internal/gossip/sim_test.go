@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestSimChaos runs the default sweep; with -long the long one, and with -seed a single
 // run.
 func TestSimChaos(t *testing.T) {
+	testkit.SkipIfShort(t, "long simulations")
 	if *seedFlag != 0 {
 		nodes := *nodesFlag
 		if nodes == 0 {
@@ -23,11 +26,8 @@ func TestSimChaos(t *testing.T) {
 		return
 	}
 	runs := 20
-	switch {
-	case *longFlag:
+	if *longFlag {
 		runs = 400
-	case testing.Short():
-		runs = 4
 	}
 	results := make([]result, runs)
 	t.Run("runs", func(t *testing.T) {

@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestSimScenarios runs a series of events in clusters of a few sizes, and compares the
 // figures with the targets. With -long the clusters have up to 1,000 nodes.
 func TestSimScenarios(t *testing.T) {
+	testkit.SkipIfShort(t, "long simulations")
 	type size struct {
 		nodes int
 		mixed bool
@@ -20,8 +23,6 @@ func TestSimScenarios(t *testing.T) {
 		sizes = []size{{*nodesFlag, *mixedFlag}}
 	case *longFlag:
 		sizes = []size{{10, false}, {30, false}, {100, false}, {100, true}, {300, false}, {1000, false}}
-	case testing.Short():
-		sizes = []size{{10, false}, {30, true}}
 	}
 	seed := max(*seedFlag, 1)
 	table := make([]metrics, len(sizes))

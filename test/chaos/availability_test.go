@@ -13,9 +13,6 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// shortAvailabilitySeeds is the number of seeds with -short.
-const shortAvailabilitySeeds = 8
-
 // availability counts the outcomes of TestAvailability.
 type availability struct {
 	runs, calls int
@@ -37,7 +34,7 @@ func (a *availability) String() string {
 // without chains.
 func TestAvailability(t *testing.T) {
 	var sum availability
-	for _, seed := range selectSeeds(ciSeeds, shortAvailabilitySeeds) {
+	for _, seed := range selectSeeds(ciSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newDeployment(seed).run(t, true, &sum) })
 		})

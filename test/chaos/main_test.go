@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var (
@@ -17,15 +19,16 @@ var (
 	logs    = flag.Bool("chaos.logs", false, "have what nodes and clients log in the test's output")
 )
 
-// selectSeeds returns the seeds that the flags select. Without flags there are n, or short with -short.
-func selectSeeds(n, short int) []uint64 {
+// selectSeeds returns the seeds that the flags select. Without flags there are n, or two with the race detector,
+// which makes each take seconds.
+func selectSeeds(n int) []uint64 {
 	switch {
 	case *oneSeed >= 0:
 		return []uint64{uint64(*oneSeed)}
 	case *seeds > 0:
 		n = *seeds
-	case testing.Short():
-		n = short
+	case testkit.Race():
+		n = 2
 	}
 	all := make([]uint64, n)
 	for i := range all {

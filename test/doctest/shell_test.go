@@ -29,6 +29,7 @@ func onFreePorts(t *testing.T, d document, scheme string) document {
 // because it finds the file up to date afterwards.
 func build(t *testing.T, pkg string) string {
 	t.Helper()
+	testkit.SkipIfShort(t, "builds of the manual's programs")
 	name := filepath.Base(pkg)
 	program := filepath.Join(binaryDir, name, name) // alone in its directory, which install adds to PATH
 	run(t, "go", "build", "-C", testkit.Root(), "-race=false", "-buildvcs=false", "-ldflags=-s", "-o", program, pkg)

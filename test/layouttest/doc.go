@@ -1,4 +1,5 @@
 // Package layouttest checks the rules of docs/ARCHITECTURE.md that the compiler cannot: the direction
 // of imports, encapsulation, and that public types match their internal mirrors. It also checks that the
-// library does not keep the linker from removing a program's unused methods.
+// library does not keep the linker from removing a program's unused methods, that no test makes Go compile
+// the library again, and that the module type-checks for other systems.
 package layouttest

@@ -10,12 +10,15 @@ import (
 	"go/token"
 	"go/types"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 const module = "github.com/mpreg/mpreg"
@@ -35,11 +38,25 @@ var fset = token.NewFileSet()
 // library returns the root package and those of its dependencies that are in this module, by short name.
 func library(t *testing.T) map[string]*pkg {
 	t.Helper()
+	dependOnTree(t)
 	packages, err := load()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return packages
+}
+
+// dependOnTree reads the directories of the repository, so that a new or changed file invalidates the cached result
+// of the test. Go does not see what a subprocess such as go list reads.
+func dependOnTree(t *testing.T) {
+	t.Helper()
+	root := testkit.Root()
+	testkit.Must(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && path != root && entry.IsDir() && (entry.Name()[0] == '.' || entry.Name() == "node_modules") {
+			return fs.SkipDir
+		}
+		return err
+	}))
 }
 
 // shortName returns a name such as "mpreg", "codec" or "config/dotenv", or "" for a package of another module.

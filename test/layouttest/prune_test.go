@@ -41,6 +41,7 @@ func TestBuildTag(t *testing.T) {
 // output runs a command that must succeed, and returns all that it printed.
 func output(t *testing.T, name string, args ...string) string {
 	t.Helper()
+	dependOnTree(t)
 	cmd := exec.CommandContext(t.Context(), name, args...)
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -1,4 +1,4 @@
-name: fuzz
+name: daily
 
 on:
   schedule:
@@ -28,3 +28,16 @@ jobs:
         with:
           name: fuzz-inputs
           path: "**/testdata/fuzz"
+
+  stress:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # for the tests of releases
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run stress
