@@ -22,7 +22,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // everywhere runs f as a test in a synctest bubble and as one in real time.
 func everywhere(t *testing.T, f func(t *testing.T)) {
-	t.Parallel() // failure detection takes seconds
 	t.Run("bubble", func(t *testing.T) { synctest.Test(t, f) })
 	t.Run("real", f)
 }
