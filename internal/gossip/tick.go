@@ -38,11 +38,12 @@ func (m *Machine) sweep() {
 	}
 }
 
-// expire removes expired tombstones and early reports.
+// expire removes expired tombstones and early reports. A node that is still linked is draining. Without its record,
+// it would look like a new node whose metadata is on its way.
 func (m *Machine) expire() {
 	var gone []*record
 	for _, r := range m.view.sorted {
-		if !r.live() && r != m.self && m.now-r.since > m.tombstoneTTL {
+		if !r.live() && r != m.self && m.now-r.since > m.tombstoneTTL && m.links.get(r.id) == nil {
 			gone = append(gone, r)
 		}
 	}

@@ -3,11 +3,14 @@ package clustertest_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -64,4 +67,44 @@ func TestCallAllOfDrainingFunctionIncludesItsNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestWildcardDuringLongDrain drains a node without shards for longer than gossip remembers a node that has left.
+func TestWildcardDuringLongDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		finish := make(chan struct{})
+		c := mpregtest.NewCluster(t, 3, mpregtest.Seeds(2),
+			mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.DrainTimeout = time.Hour }),
+			mpregtest.Setup(func(i int, s *mpreg.Server) error {
+				if i == 2 {
+					return s.Register("train", func() { <-finish })
+				}
+				return s.Register("search", func() int { return i }, fmt.Sprint("shard=", i))
+			}))
+		draining := c.Node(2).Server().ID()
+		trained := testkit.Later(func() (mpreg.Value, error) { return c.Node(0).Client().Call(t.Context(), "train") })
+		testkit.Pass(time.Second)
+		stopped := testkit.Later(func() (any, error) { return nil, c.Node(2).Stop() })
+
+		for minute := 1; minute <= 12; minute++ {
+			testkit.Pass(time.Minute)
+			for i := range 2 {
+				r := mpreg.NewRequest()
+				shards := r.Add("search").AtEach("shard=*")
+				response, err := c.Node(i).Server().Client().Do(t.Context(), r)
+				if err != nil {
+					t.Errorf("node %d, in minute %d of the drain: %v", i, minute, err)
+				} else if got, err := mpreg.Get[[]int](response, shards); err != nil || !slices.Equal(got, []int{0, 1}) {
+					t.Errorf("node %d, in minute %d of the drain: got %v, %v", i, minute, got, err)
+				}
+			}
+		}
+		close(finish)
+		testkit.Must(t, (<-trained).Err)
+		testkit.Must(t, (<-stopped).Err)
+		testkit.Pass(5 * time.Second)
+		if state := nodetest.StateAt(c.Node(0).Server(), draining); state != "" {
+			t.Errorf("after it has stopped, the node is still listed as %s", state)
+		}
+	})
 }
