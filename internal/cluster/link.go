@@ -203,7 +203,9 @@ func (c *Cluster) RemoveLink(l *Link, cause error) {
 	var orphans []*Link
 	if m.best.Load() == nil {
 		for _, o := range m.links {
-			o.orphan = o.retired // it carries no new calls, and the peer will not close it
+			// A retired link carries no new calls, and the peer will not close it. But the peer does not know of an
+			// expiry until it gets the GOAWAY, so it may still be sending calls.
+			o.orphan = o.retired && o.retireReason != wire.GoawayOther
 		}
 		orphans = slices.Clone(m.links)
 	}
