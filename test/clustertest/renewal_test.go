@@ -15,10 +15,10 @@ import (
 // TestRenewedNodeCredentialsLoseNoCall has two nodes call each other while their identities expire at different times.
 // A new connection may be closed as a duplicate of the expired one, on which calls are still arriving.
 func TestRenewedNodeCredentialsLoseNoCall(t *testing.T) {
-	for step := range time.Duration(6) {
+	for step := range 6 {
 		lifetimes := map[string]time.Duration{
-			"node-0": 5*time.Second + 17*step*time.Millisecond,
-			"node-1": 6300*time.Millisecond + 29*step*time.Millisecond,
+			"node-0": time.Duration(5000+17*step) * time.Millisecond,
+			"node-1": time.Duration(6300+29*step) * time.Millisecond,
 		}
 		authenticate := func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 			return mpreg.Identity{Name: c.Token, Node: true, Expires: time.Now().Add(lifetimes[c.Token])}, nil
