@@ -144,7 +144,7 @@ func TestFlappingLink(t *testing.T) {
 		for i, s := range nodes {
 			got, err := mpreg.Call[string](t.Context(), c.Client(), fmt.Sprint("on-", i))
 			switch {
-			case err != nil && nodetest.AsError(t, err).Code != mpreg.Unavailable: // the call may have been under way
+			case err != nil && nodetest.AsError(t, err).Code != mpreg.Unavailable: // the call may have been in flight
 				t.Errorf("%v", err)
 			case err == nil && got != s.Name():
 				t.Errorf("ran on %s", got)
