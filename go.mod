@@ -2,7 +2,7 @@ module github.com/mpreg/mpreg
 
 go 1.26.0
 
-// These suites run nothing with -short, so ./... does not even link them. Name one to run it.
+// These suites are too slow for a short run or need other tools, so ./... does not even link them. Name one to run it.
 ignore (
 	./test/chaos
 	./test/clienttest
