@@ -12,7 +12,7 @@ import (
 const confirmTimeout = silenceTimeout
 
 // A confirmation is a pending request to confirm that this node, and all that got the request from it, have a version
-// of some node's metadata. The request floods the links, and the responses return along the tree that it took (Chang,
+// of some node's metadata. The request floods the rings, and the responses return along the tree that it took (Chang,
 // "Echo Algorithms", 1982). A node thus learns that all others have its metadata, without a link to each.
 type confirmation struct {
 	version  uint64
@@ -52,7 +52,7 @@ func (m *Machine) startConfirmation(r *record, version uint64, parent string) {
 	r.confirming = version
 	m.confirmations[r.id] = c
 	for _, l := range m.links.sorted {
-		if l.id != parent && l.id != r.id {
+		if l.id != parent && l.id != r.id && m.carriesGossip(l) {
 			c.children[l.id] = true
 			m.sendConfirmation(l, wire.Confirmation{ID: r.id, Version: version})
 		}

@@ -55,11 +55,15 @@
 // unreachable neighbor, to the next node on that ring. A link stays open while either
 // side wants it, which each side signals in its ticks.
 //
+// Only wanted links carry updates, reports and repairs, and a node reports only the nodes
+// that it wants links to. The links that calls open carry just ticks, so they add almost
+// nothing to the cost of gossip. While a wanted link is missing, one of them stands in.
+//
 // # Push, pull and repair
 //
 // Updates are pushed. Each link has a set of IDs whose records the peer needs, and their
-// current state is sent every 5 ms. The receiver forwards an update on all its other
-// links. A header includes the latest metadata deltas if they are small.
+// current state is sent every 5 ms. The receiver forwards an update on its other
+// wanted links. A header includes the latest metadata deltas if they are small.
 //
 // Other metadata is pulled. A node requests missing metadata once, from the sender of the
 // record, which may defer its response until it has the metadata itself. These request

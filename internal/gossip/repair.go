@@ -26,6 +26,9 @@ func (m *Machine) maybeRepair(root uint64, l *link) {
 		l.compared = true
 		return
 	}
+	if l.compared && !m.carriesGossip(l) {
+		return
+	}
 	if l.comparedAt >= 0 && m.now-l.comparedAt < maxRepairDelay && m.now-m.changedAt < settleTime {
 		return
 	}
