@@ -75,6 +75,8 @@ var readings = []reading{
 		m := s.Members
 		return each(map[string]int{"alive": m.Alive, "suspect": m.Suspect, "dead": m.Dead, "left": m.Left})
 	}},
+	{gauge, "mpreg_isolated", "", "1 if the node has not reached its peers or has lost them all, otherwise 0.",
+		func(s *mpreg.Status) values { return values{"": flag(s.Isolated)} }},
 	{gauge, "mpreg_certificate_expiry_timestamp_seconds", "certificate", "Unix time at which the node's certificate or a CA expires.",
 		func(s *mpreg.Status) values { return timestamps(s.Certificates) }},
 	{gauge, "mpreg_certificate_due_timestamp_seconds", "certificate", "Unix time from which the node's certificate or a CA should be renewed.",

@@ -17,7 +17,7 @@ func TestReadings(t *testing.T) {
 		LinkKinds:  mpreg.LinkCounts{Clients: 9, JSONClients: 10, Workers: 11, Nodes: 12, Opening: 13},
 		Reconnects: 14, LinkBytes: mpreg.ByteCounts{In: 15, Out: 16}, GossipBytes: mpreg.ByteCounts{In: 17, Out: 18},
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
-		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29,
+		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29, Isolated: true,
 		Certificates:    map[string]time.Time{"node": time.Unix(30, 0), "ca": time.Unix(31, 0)},
 		CertificatesDue: map[string]time.Time{"node": time.Unix(32, 0)}, MemoryBytes: 33, CPUSeconds: 34.5,
 	}
@@ -27,6 +27,7 @@ func TestReadings(t *testing.T) {
 	}
 	want := map[string]values{
 		"mpreg_ready":                {"": 1},
+		"mpreg_isolated":             {"": 1},
 		"mpreg_memory_bytes":         {"": 33},
 		"mpreg_cpu_seconds_total":    {"": 34.5},
 		"mpreg_requests_in_flight":   {"": 2},

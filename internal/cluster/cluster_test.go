@@ -109,7 +109,7 @@ func TestSharedAddress(t *testing.T) {
 	const shared = "wss://10.0.0.1:1"
 	s := &seeds{
 		names: []string{"wss://a:1", "wss://b:1"}, resolved: make(map[string][]string), hosts: make(map[string]string),
-		outcomes: make(map[string]seedOutcome), failures: make(map[string]error),
+		outcomes: make(map[string]seedOutcome), failures: make(map[string]error), resolvedAt: make(map[string]time.Time),
 	}
 	s.recordLookup("wss://a:1", []string{shared}, nil)
 	s.recordLookup("wss://b:1", []string{shared}, nil)

@@ -19,6 +19,11 @@ func SortedSet(list []string) []string {
 	return slices.Compact(list)
 }
 
+// ContainsAll reports whether locs has all the required ones.
+func ContainsAll(locs, required []string) bool {
+	return !slices.ContainsFunc(required, func(loc string) bool { return !slices.Contains(locs, loc) })
+}
+
 // LocSet returns a sorted, deduplicated copy of locs. It fails if there are too many or one is
 // invalid.
 func LocSet(locs []string) ([]string, error) {

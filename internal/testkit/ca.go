@@ -50,6 +50,14 @@ func (ca *CA) IssueUntil(name string, expiry time.Time) (cert, key string) {
 	return cert, key
 }
 
+// IssueHost is [CA.Issue] for a certificate that is also valid for the host with that name.
+func (ca *CA) IssueHost(host string) (cert, key string) {
+	ca.t.Helper()
+	cert, key = filepath.Join(ca.dir, host+".pem"), filepath.Join(ca.dir, host+"-key.pem")
+	ca.make(host, cert, key, time.Now().Add(time.Hour), host)
+	return cert, key
+}
+
 // Trusted returns a configuration that trusts what this CA signs.
 func (ca *CA) Trusted() *tls.Config {
 	roots := x509.NewCertPool()
@@ -58,7 +66,7 @@ func (ca *CA) Trusted() *tls.Config {
 }
 
 // make writes a certificate to a file, and the private key to another one if that has a name.
-func (ca *CA) make(name, cert, keyFile string, expiry time.Time) (*x509.Certificate, *ecdsa.PrivateKey) {
+func (ca *CA) make(name, cert, keyFile string, expiry time.Time, hosts ...string) (*x509.Certificate, *ecdsa.PrivateKey) {
 	ca.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	Must(ca.t, err)
@@ -68,6 +76,7 @@ func (ca *CA) make(name, cert, keyFile string, expiry time.Time) (*x509.Certific
 		NotBefore:    time.Now().Add(-time.Hour),
 		NotAfter:     expiry,
 		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
+		DNSNames:     hosts,
 		IsCA:         ca.cert == nil, BasicConstraintsValid: true,
 	}
 	if template.IsCA {

@@ -27,6 +27,10 @@ const (
 	NodeDied
 	WorkerExited
 	WorkerRestarting // lists the offers that a node expects back from its supervised workers; at most one, with the serial 0
+
+	// These occur only in [Gossip.Outages].
+	OffersWithdrawn
+	WorkerDisconnected
 )
 
 // MaxAbsences limits the absences in a catalog.

@@ -86,6 +86,8 @@ var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 		Metadata: several(t, "bodies", nodeMetadata),
 		Changes:  several(t, "changes", metadataChanges),
 		Sending:  rapid.Uint64Max(2).Draw(t, "sending"),
+		Outages:  string(rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "outages")),
+		Token:    rapid.StringN(0, 8, -1).Draw(t, "token"),
 		Missing:  several(t, "lacking", nodeIDs),
 		Wanted:   several(t, "wanted", hashes),
 

@@ -23,7 +23,7 @@ var sectionNames = [...]string{
 	sectionTick: "tick", sectionRecords: "records", sectionReports: "reports", sectionPulls: "pulls",
 	sectionMetadata: "bodies", sectionMissing: "lacking", sectionBuckets: "buckets", sectionDigest: "digest",
 	sectionWanted: "wanted", sectionConfirm: "confirmations", sectionBases: "bases", sectionChanges: "changes",
-	sectionSending: "sending",
+	sectionSending: "sending", sectionOutages: "outages", sectionToken: "token",
 }
 
 func (d *frameReader) sections(g *Gossip) {
@@ -95,7 +95,18 @@ func (d *frameReader) section(g *Gossip, tag uint64) {
 		g.Changes = readSection(d, field, 4, (*frameReader).changes)
 	case sectionSending:
 		g.Sending = d.uvarint(field)
+	case sectionOutages:
+		g.Outages = d.takeRest()
+	case sectionToken:
+		g.Token = d.takeRest()
 	}
+}
+
+// takeRest reads and copies the unread bytes.
+func (d *frameReader) takeRest() string {
+	rest := string(d.rest())
+	d.reset(nil)
+	return rest
 }
 
 // readSection reads a list whose entries take at least minSize bytes each.

@@ -21,6 +21,8 @@ const (
 	sectionBases    = 13
 	sectionChanges  = 14
 	sectionSending  = 15
+	sectionOutages  = 16
+	sectionToken    = 17
 )
 
 // Option bits of reports, pulls and confirmations.
@@ -51,6 +53,8 @@ func (f *Frame) Gossip(g *Gossip) error {
 	}
 	writeSection(f, sectionChanges, g.Changes, (*Frame).changes)
 	f.sending(g.Sending)
+	f.stringSection(sectionOutages, g.Outages)
+	f.stringSection(sectionToken, g.Token)
 	return nil
 }
 
@@ -146,6 +150,16 @@ func (f *Frame) sending(n uint64) {
 	}
 	start := f.beginSection(sectionSending)
 	f.uvarint(n)
+	f.endSection(start)
+}
+
+// stringSection writes the bytes of s as a section unless it is empty.
+func (f *Frame) stringSection(tag uint64, s string) {
+	if s == "" {
+		return
+	}
+	start := f.beginSection(tag)
+	f.buf = append(f.buf, s...)
 	f.endSection(start)
 }
 

@@ -307,7 +307,7 @@ func TestAccessByHTTP(t *testing.T) {
 		}
 		return nil
 	})
-	far := nodetest.NewServer(t, mpreg.Config{}, known, onlyAnn)
+	far := nodetest.NewServer(t, mpreg.Config{}, known, onlyAnn, mpreg.WithToken("node"))
 	testkit.Must(t, far.Register("rows", func() int { return 7 }))
 	nodetest.Run(t, far)
 	near := nodetest.Serve(t, mpreg.Config{Peers: []string{far.URL()}}, known, mpreg.WithToken("node"))

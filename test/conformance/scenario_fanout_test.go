@@ -7,7 +7,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // forEach makes cmd map over the list that one of its arguments refers to.
@@ -118,8 +117,7 @@ func missingShard(c *cell) {
 	doomed := c.addNode(settings{}, false)
 	testkit.Must(c, doomed.Register("last-loc", func() string { return "" }, "shard=lost"))
 	c.awaitCatalogs()
-	doomed.crash()
-	testkit.Eventually(c, "the provider is dead", func() bool { return nodetest.StateAt(c.entry.Server, doomed.ID()) == mpreg.MemberDead })
+	c.crashPeer(doomed)
 
 	cmd := atEach("last-loc", "shard=*")
 	got := c.do(graph(cmd))

@@ -43,6 +43,9 @@ var scenarios = []scenario{
 	{"availability/connection", brokenConnection, "An idempotent call survives a broken connection to its only provider."},
 	{"availability/chain", chainInDrain, "A draining node leaves the rest of a chain to another provider."},
 	{"availability/handover", resultOutlivesHolder, "A large result outlives the drain of the node that holds it."},
+	{"membership/isolated", isolatedCoordinator, "A wildcard does not pass for complete on a node that has lost all its peers."},
+	{"membership/outage", outageBeforeJoin, "A node that joins later tells an outage from an unknown name."},
+	{"membership/outsider", outsiderAtSeed, "No call runs on a node without credentials at a seed's address."},
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
 	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
 
@@ -202,6 +205,8 @@ var exclusions = []exclusion{
 		[]string{"go-cbor", "client-for", stubsCaller, "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
+	{[]string{"membership/isolated"}, []string{remote}, "The executor is a peer of the coordinator."},
+	{[]string{"membership/outage", "membership/outsider"}, []string{worker, pythonWorker, javascriptWorker}, "The function has no executor."},
 	{
 		[]string{"availability/*"},
 		[]string{local, worker, pythonWorker, javascriptWorker}, "The scenario is about calls between nodes.",
@@ -211,7 +216,7 @@ var exclusions = []exclusion{
 		[]string{"in-process"}, "In-process calls need no credentials.",
 	},
 	{
-		[]string{"access/*", "credentials/*", "input/denied", "observation/calls", "observation/rejections"},
+		[]string{"access/*", "credentials/*", "input/denied", "membership/outsider", "observation/calls", "observation/rejections"},
 		[]string{bare}, "The profile has no credentials and no metrics.",
 	},
 	{

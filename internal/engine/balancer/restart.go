@@ -24,7 +24,7 @@ func (q *Query) RestartingSince(j *job.Job) time.Time {
 	if q.Hops > 0 { // the coordinator knows about the other nodes
 		node = j.Node.ID
 	}
-	return j.Cluster.RestartingSince(q.Function, node, q.Locs)
+	return j.Cluster.Departures.RestartingSince(q.Function, node, q.Locs)
 }
 
 // ExplainRestart returns the error of a call that has no target left, which says so if a worker for it is restarting.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/departure"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -12,21 +12,23 @@ import (
 
 // A shardView is what this node knows about the shards that a fan-out may name. It may leave out other locs.
 type shardView struct {
-	provided []string                // sorted
-	lost     map[string]cluster.Loss // locs that a provider has taken with it
-	unsynced bool                    // the routing table may lack offers of live members
+	provided []string                       // sorted
+	lost     map[string]departure.Departure // locs that a provider has taken with it
+	isolated bool                           // this node may not know all members
+	unsynced bool                           // the routing table may lack offers of live members
 }
 
 func viewShards(j *job.Job, cmd *wire.Command, hasPattern bool) (view shardView) {
 	scope := newShardScope(j, cmd)
 	view.unsynced = scope.node != j.Node.ID && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	view.isolated = scope.node == "" && j.Cluster.Isolated()
 	if hasPattern {
 		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
 	} else {
 		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), scope.lacks)
 	}
 	if hasPattern || len(view.provided) < len(cmd.Options.FanOut) {
-		view.lost = j.Cluster.LostLocs(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
+		view.lost = j.Cluster.MissingShards(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
 	}
 	view.provided = registry.SortedSet(view.provided)
 	return view

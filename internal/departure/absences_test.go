@@ -1,22 +1,23 @@
-package cluster
+package departure
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"testing"
 	"time"
 
 	"pgregory.net/rapid"
 
-	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// announceAbsences applies the changes of c's losses to its catalog. It returns the size of the delta.
-func announceAbsences(t rapid.TB, c *Cluster, catalog *wire.Catalog) int {
+// announceAbsences applies the changes of c's departures to its catalog. It returns the size of the delta.
+func announceAbsences(t rapid.TB, c *Record, catalog *wire.Catalog) int {
 	var d wire.Delta
-	d.Absences, d.SetsAbsences = c.takeAbsences()
+	d.Absences, d.SetsAbsences = c.TakeAbsences()
 	text, err := wire.AppendDelta(nil, &d)
 	if err != nil {
 		t.Fatal(err)
@@ -27,48 +28,58 @@ func announceAbsences(t rapid.TB, c *Cluster, catalog *wire.Catalog) int {
 	return len(text)
 }
 
-// newLossyCluster returns a cluster that announces its losses.
-func newLossyCluster(tb testing.TB, maxMessageBytes int64) *Cluster {
+// fakeCluster has no routes. This node is a relay, and follows the nodes with these IDs.
+type fakeCluster map[string]bool
+
+func (fakeCluster) EachMatch(string, []string, string, func(_, _ []string) bool) {}
+
+func (c fakeCluster) Follows(id string, _ uint64) bool { return c[id] }
+
+func (fakeCluster) IsRelay() bool { return true }
+
+func newTestRecord(tb testing.TB, maxMessageBytes int64, resources ...string) *Record {
 	tb.Helper()
-	c := newTestCluster(tb)
-	c.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
-	c.absences = newAbsenceList(c.node.ID, maxMessageBytes)
-	return c
+	node := nodestate.New("self")
+	node.Configure(config.Config{Name: "node", MaxMessageBytes: maxMessageBytes}, config.ServerOptions{})
+	offers := registry.NewLocal(new(registry.Registry), &node.Local, nil)
+	offers.SetResources(resources)
+	cluster := make(fakeCluster)
+	return NewRecord(node, offers, cluster, cluster)
 }
 
-func exitWorker(c *Cluster, serial int, locs ...[]string) {
+func exitWorker(c *Record, serial int, locs ...[]string) {
 	var offers []wire.OfferKey
 	for _, set := range locs {
 		offers = append(offers, wire.OfferKey{Name: "f", Locs: set})
 	}
-	c.lost.add(lossKey{c.node.ID, uint64(serial)}, c.lostWorkers(offers))
+	c.current.add(key{c.node.ID, uint64(serial)}, c.exitOf(offers))
 }
 
-func missingLocs(c *Cluster, required []string) map[string]bool {
+func missingLocs(c *Record, required []string) map[string]bool {
 	missing := make(map[string]bool)
-	for loc := range c.LostLocs("f", "", required) {
+	for loc := range c.MissingShards("f", "", required) {
 		missing[loc] = true
 	}
 	return missing
 }
 
 // A node that reads the edited list must report the same shards as the node that saw everything happen.
-func TestEditedAbsencesMatchLosses(t *testing.T) {
+func TestEditedAbsencesMatchDepartures(t *testing.T) {
 	locs := rapid.SampledFrom([][]string{{"a"}, {"b"}, {"a", "gpu"}, {"b", "gpu"}, {"c", "gpu"}, {"gpu"}})
 	rapid.Check(t, func(rt *rapid.T) {
-		c, catalog := newLossyCluster(t, 64<<20), new(wire.Catalog)
+		c, catalog := newTestRecord(t, 64<<20), new(wire.Catalog)
 		serial := rapid.IntRange(2, 6) // above the incarnation
 		rt.Repeat(map[string]func(*rapid.T){
 			"exit": func(rt *rapid.T) {
 				exitWorker(c, serial.Draw(rt, "serial"), locs.Draw(rt, "one"), locs.Draw(rt, "other"))
 			},
-			"expire":   func(rt *rapid.T) { c.lost.remove(lossKey{c.node.ID, uint64(serial.Draw(rt, "serial"))}) },
-			"retire":   func(rt *rapid.T) { c.lost.retire("f", locs.Draw(rt, "locs"), nil, nil) },
+			"expire":   func(rt *rapid.T) { c.current.remove(key{c.node.ID, uint64(serial.Draw(rt, "serial"))}) },
+			"retire":   func(rt *rapid.T) { c.current.retire("f", locs.Draw(rt, "locs"), nil, nil) },
 			"announce": func(rt *rapid.T) { announceAbsences(rt, c, catalog) },
 		})
 		announceAbsences(rt, c, catalog)
-		joiner := newLossyCluster(t, 64<<20)
-		joiner.learnAbsences(joiner.ensureMember("relay"), catalog.Absences)
+		joiner := newTestRecord(t, 64<<20)
+		joiner.NodeChanged(Node{ID: "relay"}, ReplacementOf(new(wire.Catalog), catalog))
 		for _, required := range [][]string{nil, {"gpu"}, {"a"}} {
 			if got, want := missingLocs(joiner, required), missingLocs(c, required); !reflect.DeepEqual(got, want) {
 				rt.Fatalf("with %q: got %v, want %v", required, got, want)
@@ -80,12 +91,12 @@ func TestEditedAbsencesMatchLosses(t *testing.T) {
 func TestFullAbsenceListStaysCheap(t *testing.T) {
 	const exits = 1500
 	for _, maxMessageBytes := range []int64{64 << 10, 64 << 20} {
-		c, catalog := newLossyCluster(t, maxMessageBytes), new(wire.Catalog)
+		c, catalog := newTestRecord(t, maxMessageBytes), new(wire.Catalog)
 		total := 0
 		for i := range exits {
 			exitWorker(c, i, []string{fmt.Sprint("s=", i)})
 			total += announceAbsences(t, c, catalog)
-			if newest := c.absences.sizes[lossKey{c.node.ID, uint64(i)}]; newest == 0 {
+			if newest := c.listed.sizes[key{c.node.ID, uint64(i)}]; newest == 0 {
 				t.Fatalf("exit %d is not listed", i)
 			}
 		}
@@ -96,14 +107,14 @@ func TestFullAbsenceListStaysCheap(t *testing.T) {
 	}
 }
 
-func TestLossesExpire(t *testing.T) {
-	c, catalog := newLossyCluster(t, 64<<20), new(wire.Catalog)
+func TestDeparturesExpire(t *testing.T) {
+	c, catalog := newTestRecord(t, 64<<20), new(wire.Catalog)
 	exitWorker(c, 1, []string{"a"})
 	announceAbsences(t, c, catalog)
-	c.lost.expiring[0].since = time.Now().Add(-lossTTL)
+	c.current.expiring[0].since = time.Now().Add(-reportTTL)
 	announceAbsences(t, c, catalog)
-	if left := len(catalog.Absences) + len(c.lost.catalogs) + len(c.lost.byLoc) + c.lost.size + int(c.absences.size); left != 0 {
-		t.Errorf("left: %+v, %+v, %+v", catalog.Absences, c.lost, c.absences)
+	if left := len(catalog.Absences) + len(c.current.entries) + len(c.current.byLoc) + c.current.size + int(c.listed.size); left != 0 {
+		t.Errorf("left: %+v, %+v, %+v", catalog.Absences, c.current, c.listed)
 	}
 }
 
@@ -111,7 +122,7 @@ func TestLossesExpire(t *testing.T) {
 func BenchmarkWorkerExit(b *testing.B) {
 	for _, n := range []int{100, 1000} {
 		b.Run(fmt.Sprintf("exits=%d", n), func(b *testing.B) {
-			c := newLossyCluster(b, 64<<20)
+			c := newTestRecord(b, 64<<20)
 			for i := range n {
 				exitWorker(c, i, []string{fmt.Sprint("s=", i)})
 			}
@@ -121,7 +132,7 @@ func BenchmarkWorkerExit(b *testing.B) {
 			for b.Loop() {
 				exitWorker(c, n, locs)
 				total += announceAbsences(b, c, nil)
-				c.lost.retire("f", locs, nil, nil)
+				c.current.retire("f", locs, nil, nil)
 				total += announceAbsences(b, c, nil)
 			}
 			b.ReportMetric(float64(total)/float64(b.N), "wire-B/op")

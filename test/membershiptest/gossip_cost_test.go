@@ -1,4 +1,4 @@
-package clustertest_test
+package membershiptest_test
 
 import (
 	"flag"

@@ -1,0 +1,179 @@
+package departure
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Record is one node's record of departed providers. It is safe for concurrent use.
+type Record struct {
+	node    *nodestate.State
+	offers  *registry.Local
+	routes  Routes
+	members Members
+
+	mu          sync.Mutex
+	current     table
+	history     history
+	listed      absenceList
+	ownRestart  *registry.Restart // the one that is in current; may be nil
+	lastSerial  uint64            // of the exits of this node's workers
+	withdrawnAt time.Time
+}
+
+// Routes holds the offers of the other live nodes; see [route.Table].
+type Routes interface {
+	EachMatch(function string, locs []string, node string, visit func(offered, resources []string) bool)
+}
+
+// Members is what the record needs to know about the cluster. Only the methods that apply or announce a change use it.
+type Members interface {
+	// Follows reports whether this node is the given one, or applies the changes of its catalog.
+	Follows(id string, incarnation uint64) bool
+	// IsRelay reports whether this node has to list the departures of others.
+	IsRelay() bool
+}
+
+// A Node is another node.
+type Node struct {
+	ID, Name    string
+	Incarnation uint64
+}
+
+// NewRecord returns an empty record.
+func NewRecord(node *nodestate.State, offers *registry.Local, routes Routes, members Members) *Record {
+	return &Record{
+		node: node, offers: offers, routes: routes, members: members,
+		current: newTable(), listed: absenceList{self: node.ID, sizes: make(map[key]byteBudget)},
+	}
+}
+
+// NodeGone records that a node has died or left with a catalog. It calls removeRoutes once a call that misses those
+// would find the reason. A node that leaves retires no shard of a dead one: a rolling restart must not hide that its
+// replica has died.
+func (r *Record) NodeGone(n Node, cause wire.AbsenceCause, catalog *wire.Catalog, removeRoutes func()) {
+	d := Departure{Crashed: cause == wire.NodeDied, node: n.Name, cause: cause, since: time.Now()}
+	offers := keysOf(catalog.Functions)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.add(d, offers, catalog.Resources)
+	removeRoutes()
+	if !d.Crashed { // a replica makes this moot: if that goes away too, it has its own entry
+		offers = slices.DeleteFunc(offers, func(o wire.OfferKey) bool {
+			return r.IsProvided(o.Name, slices.Concat(o.Locs, catalog.Resources))
+		})
+	}
+	r.current.remove(key{n.ID, restartSerial})
+	r.current.add(key{n.ID, n.Incarnation}, newEntry(d, offers, catalog.Resources))
+}
+
+// NodeLive records that a node is live. If it counted as dead, it was only unreachable.
+func (r *Record) NodeLive(n Node) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.current.demote(n.ID)
+	r.current.remove(key{n.ID, n.Incarnation})
+}
+
+// NodeNotDead records that a node is no longer listed as dead, because it has left after all or is forgotten.
+func (r *Record) NodeNotDead(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.current.demote(id)
+}
+
+// NodeChanged records a change of another node's catalog. It must precede the update of the routes, so that a call
+// which misses a route finds the reason.
+func (r *Record) NodeChanged(n Node, c Change) {
+	exited := make(offerSet)
+	for i := range c.absences {
+		if a := &c.absences[i]; a.Node == n.ID && a.Cause != wire.WorkerRestarting {
+			exited.add(a.Offers)
+		}
+	}
+	followed := r.members.Follows(n.ID, n.Incarnation)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.apply(n.Name, c, exited)
+	r.learnRestart(n.ID, c, followed)
+	for i := range c.absences {
+		r.learnAbsence(n.ID, &c.absences[i], followed)
+	}
+}
+
+// LocalChanged records a change of this node's catalog. vacated are the offers whose last workers have exited.
+func (r *Record) LocalChanged(c Change, vacated []wire.OfferKey) {
+	exited := make(offerSet)
+	exited.add(vacated)
+	withdrawsShard := func(o wire.OfferKey) bool { return len(o.Locs)+len(c.before) > 0 && !exited.has(o.Name, o.Locs) }
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.apply(r.node.Name(), c, exited)
+	r.history.restore(c.added, c.after)
+	if slices.ContainsFunc(c.removed, withdrawsShard) {
+		r.withdrawnAt = time.Now()
+	}
+	// This is recorded even if another node has a replica, whose worker may be exiting at the same time.
+	if e := r.exitOf(vacated); len(e.offers) > 0 {
+		r.lastSerial = max(r.lastSerial, uint64(time.Now().UnixMicro())) + 1 // above any incarnation
+		r.current.add(key{r.node.ID, r.lastSerial}, e)
+	}
+}
+
+// apply records the offers that the named node has removed and added. r.mu must be held.
+func (r *Record) apply(node string, c Change, exited offerSet) {
+	r.history.add(Departure{node: node, cause: wire.OffersWithdrawn, since: time.Now()}, c.removed, c.before)
+	for _, o := range c.removed {
+		r.current.retire(o.Name, o.Locs, c.before, exited)
+	}
+	for i := range c.added {
+		r.current.retire(c.added[i].Name, c.added[i].Locs, c.after, nil)
+	}
+}
+
+// exitOf returns the entry for offers whose last workers on this node have just exited.
+func (r *Record) exitOf(vacated []wire.OfferKey) *entry {
+	return newEntry(Departure{node: r.node.Name(), cause: wire.WorkerExited, since: time.Now()}, vacated, r.offers.Resources())
+}
+
+// WorkerDisconnected records that this node has withdrawn offers because their last worker's connection broke.
+func (r *Record) WorkerDisconnected(offers []wire.OfferKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.add(Departure{node: r.node.Name(), cause: wire.WorkerDisconnected, since: time.Now()}, offers, r.offers.Resources())
+}
+
+// WithdrawnAt returns when this node last announced that it retires a shard.
+func (r *Record) WithdrawnAt() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.withdrawnAt
+}
+
+// syncRestart copies the restart of this node's workers from the registry, which has it before their offers are removed.
+// r.mu must be held.
+func (r *Record) syncRestart() {
+	restart, resources := r.offers.Registry.Restart(), r.offers.Resources()
+	k := key{r.node.ID, restartSerial}
+	if restart == r.ownRestart && (restart == nil || slices.Equal(resources, r.current.entries[k].resources)) {
+		return
+	}
+	r.ownRestart = restart
+	if restart == nil {
+		r.current.remove(k)
+		return
+	}
+	var offers []wire.OfferKey
+	for function, sets := range restart.Offers {
+		for _, locs := range sets {
+			offers = append(offers, wire.OfferKey{Name: function, Locs: locs})
+		}
+	}
+	d := Departure{node: r.node.Name(), cause: wire.WorkerRestarting, since: restart.Since}
+	r.current.add(k, newEntry(d, offers, resources))
+}
