@@ -14,6 +14,7 @@ x-node: &node
   command: [serve, --open-metrics, --log-format=json]
 
 x-environment: &environment
+  MPREG_CLUSTER_ID: mpreg-compose # give each cluster its own
   MPREG_PEERS: ws://a:6747,ws://b:6747,ws://c:6747
   MPREG_LAME_DUCK: 5s
   MPREG_MAX_LEASE_BYTES: 512MiB # limits /tmp, which is held in memory
