@@ -60,9 +60,9 @@ func (cr *callerReads) init(c *conn, cfg *Config) {
 
 // maybePark parks the read loop if calls are sequential, and returns once the loop owns
 // the read side again. Like a consumer, it returns false if the loop must be handed off.
-func (l *Link) maybePark() (ownsLoop bool) {
-	cr := &l.callerReads
-	if cr.mayPark == nil || !l.conn.in.drained() {
+func (r *reader) maybePark() (ownsLoop bool) {
+	cr := &r.callerReads
+	if cr.mayPark == nil || !r.conn.in.drained() {
 		return true
 	}
 	if !cr.mayPark() {
@@ -73,10 +73,10 @@ func (l *Link) maybePark() (ownsLoop bool) {
 		return true
 	}
 	cr.streak = 0
-	l.conn.idle()
+	r.conn.idle()
 	cr.release()
 	<-cr.unpark
-	return l.reader.in.Resume()
+	return r.in.Resume()
 }
 
 // release makes the read side available to the next caller. If a call is pending, it may
@@ -113,26 +113,26 @@ func (cr *callerReads) check() {
 // until the Handler has sent on the buffered channel done, or ctx is done. It may return
 // earlier, in which case another goroutine reads, so the caller must always wait on done
 // afterwards.
-func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
-	cr := &l.callerReads
+func (r *reader) ReadUntil(ctx context.Context, done <-chan struct{}) {
+	cr := &r.callerReads
 	if cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
 		return
 	}
 	cr.uses.Add(1)
-	l.reader.inline.borrowed = true
-	defer l.endCallerRead(done) // even if the application's logger panics
+	r.inline.borrowed = true
+	defer r.endCallerRead(done) // even if the application's logger panics
 	if ctx.Done() != nil {
 		stop := context.AfterFunc(ctx, cr.interrupt)
 		defer func() {
 			if !stop() {
 				<-cr.interrupted
-				_ = l.conn.Conn.SetReadDeadline(time.Time{})
+				_ = r.conn.Conn.SetReadDeadline(time.Time{})
 			}
 		}()
 	}
 	// The previous caller may already have read this response.
 	for len(done) == 0 {
-		if handled, ownsLoop := l.readFast(); !handled || !ownsLoop {
+		if handled, ownsLoop := r.readFast(); !handled || !ownsLoop {
 			return
 		}
 	}
@@ -140,11 +140,11 @@ func (l *Link) ReadUntil(ctx context.Context, done <-chan struct{}) {
 
 // endCallerRead releases the read side to the next caller, or to the read loop if another
 // call is pending or there is work that only the loop can do.
-func (l *Link) endCallerRead(done <-chan struct{}) {
-	cr := &l.callerReads
-	l.reader.inline.borrowed = false
-	l.conn.idle()
-	if len(done) > 0 && l.conn.in.drained() && l.reader.inline.task == nil {
+func (r *reader) endCallerRead(done <-chan struct{}) {
+	cr := &r.callerReads
+	r.inline.borrowed = false
+	r.conn.idle()
+	if len(done) > 0 && r.conn.in.drained() && r.inline.task == nil {
 		cr.release()
 		return
 	}

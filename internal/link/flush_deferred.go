@@ -9,15 +9,15 @@ import (
 // does not know when it loses the read loop.
 type deferredFlushes struct {
 	mu    sync.Mutex
-	links []*Link
+	links []*writer
 }
 
-// deferFlush has l's reader flush other, and reports false if that reader is not busy.
-func (l *Link) deferFlush(other *Link) bool {
-	d := &l.reader.deferred
+// deferFlush has r flush other, and reports false if r is not busy.
+func (r *reader) deferFlush(other *writer) bool {
+	d := &r.deferred
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !l.conn.processing.Load() {
+	if !r.conn.processing.Load() {
 		return false
 	}
 	if !slices.Contains(d.links, other) {
@@ -27,32 +27,25 @@ func (l *Link) deferFlush(other *Link) bool {
 }
 
 // flushDeferred performs the flushes of other links. The reader has cleared processing.
-func (l *Link) flushDeferred() {
-	d := &l.reader.deferred
+func (r *reader) flushDeferred() {
+	d := &r.deferred
 	d.mu.Lock()
 	links := d.links
 	d.links = links[:0] // nothing is added until this reader is busy again
 	d.mu.Unlock()
 	for i, other := range links {
 		links[i] = nil
-		other.mu.Lock()
 		other.endBurst()
 	}
 }
 
-// beforeRead performs the flushes deferred to the reader, which has cleared processing.
-func (l *Link) beforeRead() {
-	l.flushDeferred()
-	l.mu.Lock()
-	l.endBurst()
-}
-
-// endBurst flushes what a reader has left in the queue. It releases mu, which must be held.
-func (l *Link) endBurst() {
-	l.burstFrames = 0
-	if l.queue.empty() {
-		l.mu.Unlock()
+// endBurst flushes what a reader has left in the queue.
+func (w *writer) endBurst() {
+	w.mu.Lock()
+	w.burstFrames = 0
+	if w.queue.empty() {
+		w.mu.Unlock()
 		return
 	}
-	l.flushFromReader()
+	w.flushBatchAndUnlock()
 }

@@ -42,44 +42,34 @@ func (h *heartbeat) due(input time.Duration) bool {
 	return input-h.since >= heartbeatInterval
 }
 
-// inputDrained is called when the reader has handled all buffered input.
-func (l *Link) inputDrained() {
-	lastInput := l.conn.lastReceived()
-	l.conn.watchdog.readerWaits(lastInput)
-	if l.conn.heartbeat.due(lastInput) {
-		l.queueHeartbeat()
-	}
-	l.beforeRead()
-}
-
-func (l *Link) queueHeartbeat() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (w *writer) queueHeartbeat() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
-	case l.closing != nil:
-	case l.queue.progress:
-		l.queueProgress()
-	case !l.queue.wantPong: // the response to a ping must keep its payload
-		l.queuePongLocked(nil)
+	case w.closing != nil:
+	case w.queue.progress:
+		w.queueProgress()
+	case !w.queue.wantPong: // the response to a ping must keep its payload
+		w.queuePongLocked(nil)
 	}
 }
 
 // startProgress tells a peer that has asked for progress messages that it can rely on them. It must not precede Serve,
 // because a write calls back into the link's owner.
-func (l *Link) startProgress() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.queue.progress {
-		l.queueProgress()
+func (w *writer) startProgress() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.queue.progress {
+		w.queueProgress()
 	}
 }
 
 // queueProgress queues a heartbeat as a message, unless another message is on its way; mu is held.
-func (l *Link) queueProgress() {
-	if !l.isOpen() || l.queue.blocked || !l.queue.scheduler.empty() {
+func (w *writer) queueProgress() {
+	if !w.isOpen() || w.queue.blocked || !w.queue.scheduler.empty() {
 		return
 	}
 	message := wire.AppendProgress(nil, 0)
-	l.queue.addDirect(Text, len(message), [][]byte{message})
-	l.scheduleFlush()
+	w.queue.addDirect(Text, len(message), [][]byte{message})
+	w.scheduleFlush()
 }

@@ -19,14 +19,14 @@ var errHandedOff = errors.New("read loop handed off")
 // Only Message and Large may call RunInline, at most once per call. The message data stays
 // valid until t returns. t always runs, even if the link has ended. Serve does not wait
 // for t after a handoff; the owner of t must.
-func (l *Link) RunInline(t Task) { l.reader.inline.task = t }
+func (r *reader) RunInline(t Task) { r.inline.task = t }
 
 // Watch makes another goroutine take over the read loop and its buffered input if the running [Task] takes more
 // than about a millisecond. The watchdog costs a tenth of a busy relay's throughput, so it does not run
 // unless a task asks for it. l may be nil.
 func (l *Link) Watch() {
 	if l != nil {
-		l.reader.inline.watch()
+		l.inline.watch()
 	}
 }
 
@@ -34,13 +34,13 @@ func (l *Link) Watch() {
 // before blocking. It does nothing if the loop has already been handed off, or if l is nil.
 func (l *Link) HandOffRead() {
 	if l != nil {
-		l.reader.inline.handOff()
+		l.inline.handOff()
 	}
 }
 
 // Stalled reports whether a task that lost the read loop is still running. Further tasks may block too, each
 // for as long as a handoff takes, so they should not run inline.
-func (l *Link) Stalled() bool { return l.reader.inline.detached.Load() > 0 }
+func (r *reader) Stalled() bool { return r.inline.detached.Load() > 0 }
 
 // inlineRunner runs a Handler's tasks on the read goroutine, and hands off the read loop
 // when one of them blocks it.

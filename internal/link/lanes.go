@@ -2,6 +2,7 @@ package link
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -93,7 +94,7 @@ func (m *largeSend) writeAbort(out *output) {
 // discards them.
 type lanes struct {
 	peerLimit int // on the total size of the frames; 0 if unknown
-	active    int
+	active    []*largeSend
 	bytes     int
 	lastID    uint64
 }
@@ -104,10 +105,10 @@ func (l *lanes) open(m *largeSend) bool {
 	if m.short {
 		most, free = maxShortLanes, free+l.peerLimit/shortRatio // the peer has memory for twice its limit
 	}
-	if l.active >= most || l.active > 0 && l.peerLimit > 0 && m.size > free {
+	if len(l.active) >= most || len(l.active) > 0 && l.peerLimit > 0 && m.size > free {
 		return false
 	}
-	l.active++
+	l.active = append(l.active, m)
 	l.bytes += m.size
 	l.lastID++
 	m.lane = l.lastID
@@ -117,7 +118,7 @@ func (l *lanes) open(m *largeSend) bool {
 // close frees the lane of m, if it has one.
 func (l *lanes) close(m *largeSend) {
 	if m.lane != 0 {
-		l.active--
+		l.active = slices.DeleteFunc(l.active, func(active *largeSend) bool { return active == m })
 		l.bytes -= m.size
 	}
 }

@@ -106,7 +106,7 @@ func TestFrames(t *testing.T) {
 			want:   []received{{Kind: link.Binary, Data: a(link.LargeMessage), Oversized: true, Size: 4 * limit}, text("b")},
 		},
 		"above four times the limit": {
-			frames: [][]byte{frame(fin|opText, []byte(a(5*limit))), frame(fin|opText, []byte("never"))},
+			frames: [][]byte{frame(opText, []byte(a(4*limit))), frame(fin|opContinue, []byte("a")), frame(fin|opText, []byte("never"))},
 			want:   []received{{Kind: link.Text, Data: a(link.LargeMessage), Oversized: true, Size: 4*limit + 1}},
 			code:   link.StatusTooBig,
 		},
@@ -129,7 +129,7 @@ func TestFrames(t *testing.T) {
 		"announced beyond the outer bound": {
 			compression: true,
 			frames:      [][]byte{{fin | rsv1 | opText, 0x80 | 127, 0, 0, 1, 0, 0, 0, 0, 0, 1, 2, 3, 4}},
-			want:        []received{{Kind: link.Text, Oversized: true}},
+			want:        []received{{Kind: link.Text, Oversized: true, Size: 1 << 40}},
 			code:        link.StatusTooBig,
 		},
 		"compressed garbage": {
@@ -141,6 +141,31 @@ func TestFrames(t *testing.T) {
 			frames: [][]byte{frame(fin|rsv1|opText, deflate(t, strings.NewReader("small")))},
 			code:   websocket.CloseProtocolError,
 		},
+		"header of 1 GiB": {
+			frames: [][]byte{{fin | opText, 0x80 | 127, 0, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0, 'a'}},
+			want:   []received{{Kind: link.Text, Data: "a", Oversized: true, Size: 1 << 30}},
+			code:   link.StatusTooBig,
+		},
+		"continuation of 1 GiB": {
+			frames: [][]byte{frame(opText, []byte("a")), {fin | opContinue, 0x80 | 127, 0, 0, 0, 0, 0x40, 0, 0, 0, 0, 0, 0, 0}},
+			want:   []received{{Kind: link.Text, Data: "a", Oversized: true, Size: 1<<30 + 1}},
+			code:   link.StatusTooBig,
+		},
+		"character across fragments": {
+			frames: [][]byte{frame(opText, []byte("\xc3")), frame(fin|opContinue, []byte("\xa4"))},
+			want:   []received{text("ä")},
+		},
+		"invalid UTF-8": {frames: [][]byte{frame(fin|opText, []byte("\xff"))}, code: websocket.CloseInvalidFramePayloadData},
+		"invalid UTF-8 in a large message": {
+			frames: [][]byte{frame(fin|opText, []byte(a(70_000)+"\xc3"))},
+			code:   websocket.CloseInvalidFramePayloadData,
+		},
+		"invalid UTF-8, compressed": {
+			compression: true,
+			frames:      [][]byte{frame(fin|rsv1|opText, deflate(t, strings.NewReader("\xff")))},
+			code:        websocket.CloseInvalidFramePayloadData,
+		},
+		"half a close status":     {frames: [][]byte{frame(fin|opClose, []byte{3})}, code: websocket.CloseProtocolError},
 		"unknown opcode":          {frames: [][]byte{frame(fin|0x3, nil)}, code: websocket.CloseProtocolError},
 		"not masked":              {frames: [][]byte{{fin | opText, 1, 'a'}}, code: websocket.CloseProtocolError},
 		"continuation of nothing": {frames: [][]byte{frame(fin|opContinue, nil)}, code: websocket.CloseProtocolError},

@@ -4,21 +4,34 @@ import "container/list"
 
 // A rotation is a queue of transfers in which callers take turns, however many transfers each has. The zero value is empty.
 type rotation struct {
-	byCaller map[uint32]*transferList // none is empty
-	order    list.List                // of those lists
+	byOwner map[int64]*transferList // none is empty
+	order   list.List               // of those lists
 }
 
-func (r *rotation) push(t *transfer) {
-	transfers := r.byCaller[t.caller]
+// lateOwner takes turns like a caller, for the late transfers of all; see [overload].
+const lateOwner = -1
+
+func (r *rotation) push(t *transfer) { r.listOf(int64(t.caller)).push(t) }
+
+// pushLate adds t ahead of the other late transfers.
+func (r *rotation) pushLate(t *transfer) {
+	late := r.listOf(lateOwner)
+	late.insert(t, nil, late.first)
+	t.late = true
+}
+
+// listOf returns the list of an owner, to which the caller must add a transfer.
+func (r *rotation) listOf(owner int64) *transferList {
+	transfers := r.byOwner[owner]
 	if transfers == nil {
-		if r.byCaller == nil {
-			r.byCaller = make(map[uint32]*transferList)
+		if r.byOwner == nil {
+			r.byOwner = make(map[int64]*transferList)
 		}
-		transfers = &transferList{rotation: r}
+		transfers = &transferList{rotation: r, owner: owner}
 		transfers.place = r.order.PushBack(transfers)
-		r.byCaller[t.caller] = transfers
+		r.byOwner[owner] = transfers
 	}
-	transfers.push(t)
+	return transfers
 }
 
 // peek returns the transfer whose turn it is, or nil.
@@ -34,17 +47,24 @@ func (r *rotation) peek() *transfer {
 func (r *rotation) pop() *transfer {
 	t := r.peek()
 	if t != nil {
-		r.order.MoveToBack(r.order.Front())
-		t.unlist()
+		r.remove(t)
 	}
 	return t
 }
 
-// has reports whether a transfer of the caller is waiting.
-func (r *rotation) has(caller uint32) bool { return r.byCaller[caller] != nil }
+// remove removes t. If it had the turn, that passes to the next caller.
+func (r *rotation) remove(t *transfer) {
+	if r.peek() == t {
+		r.order.MoveToBack(r.order.Front())
+	}
+	t.unlist()
+}
 
-// forget removes a caller whose last transfer has left.
-func (r *rotation) forget(caller uint32) {
-	r.order.Remove(r.byCaller[caller].place)
-	delete(r.byCaller, caller)
+// has reports whether a transfer of the caller is waiting.
+func (r *rotation) has(caller uint32) bool { return r.byOwner[int64(caller)] != nil }
+
+// forget removes a list whose last transfer has left.
+func (r *rotation) forget(transfers *transferList) {
+	r.order.Remove(transfers.place)
+	delete(r.byOwner, transfers.owner)
 }

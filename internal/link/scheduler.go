@@ -40,6 +40,8 @@ type scheduler struct {
 	lanes       lanes
 	fragmenting *transfer // has begun a large message, which nothing may interrupt on an unframed link
 
+	overload overload
+
 	calls map[Call]*transfer // those that can be withdrawn
 
 	copies     queueCost // of the small messages, until they are written
@@ -124,8 +126,13 @@ func (s *scheduler) take() output {
 	}
 	s.serve(s.control.pop, promptBytes, chunkBytes-promptBytes)
 	s.serve(s.prompt.pop, promptBytes, chunkBytes-promptBytes)
-	s.serve(s.bulk.pop, chunkBytes, chunkBytes)
+	s.serve(s.popBulk, chunkBytes, chunkBytes)
 	return s.out.take()
+}
+
+func (s *scheduler) popBulk() *transfer {
+	s.overload.deferLate(&s.bulk)
+	return s.bulk.pop()
 }
 
 // serve gives the transfers from pop turns of about the given size: one, and more until the output has enough.
@@ -212,9 +219,22 @@ func (s *scheduler) endLarge(t *transfer) {
 	s.lanes.close(t.large)
 	t.large = nil
 	t.wakeSender()
-	for next := s.needLane.peek(); next != nil && s.lanes.open(next.large); next = s.needLane.peek() {
+	for {
+		s.overload.deferLate(&s.needLane)
+		if next := s.needLane.peek(); next == nil || !s.openLane(next.large) {
+			return
+		}
 		s.bulk.push(s.needLane.pop())
 	}
+}
+
+// openLane gives m a lane if it may have one.
+func (s *scheduler) openLane(m *largeSend) bool {
+	similar := func(active *largeSend) bool { return active.size/shortRatio < m.size }
+	if s.overload.active() && slices.ContainsFunc(s.lanes.active, similar) {
+		return false
+	}
+	return s.lanes.open(m)
 }
 
 // requeue puts a transfer that is in no list at the end of the rotation, unless it is complete.
@@ -224,7 +244,7 @@ func (s *scheduler) requeue(t *transfer) {
 		s.forget(t)
 	case t.copies != nil, !s.framed, t.large.lane != 0:
 		s.bulk.push(t)
-	case (s.needLane.peek() == nil || t.large.short) && s.lanes.open(t.large):
+	case (s.needLane.peek() == nil || t.large.short) && s.openLane(t.large):
 		s.bulk.push(t)
 	default:
 		s.needLane.push(t)
@@ -256,6 +276,7 @@ func (s *scheduler) forget(t *transfer) {
 
 // withdraw drops the messages of a transfer.
 func (s *scheduler) withdraw(t *transfer) {
+	s.overload.noteLoss(t)
 	t.unlist()
 	for len(t.records()) > 0 {
 		_, data := t.cutCopy()

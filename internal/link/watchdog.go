@@ -60,7 +60,7 @@ func (w *watchdog) readerWaits(lastInput time.Duration) {
 }
 
 // checkReader resumes the read loop if it is parked and no caller reads, or if a task blocks it.
-func (l *Link) checkReader() {
-	l.callerReads.check()
-	l.reader.inline.check() // last, because it may become the read loop
+func (r *reader) checkReader() {
+	r.callerReads.check()
+	r.inline.check() // last, because it may become the read loop
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/gorilla/websocket"
 
@@ -91,7 +92,11 @@ func socketEntries(near, far *mpreg.Server) []socketEntry {
 		return func(t testing.TB, message string) testkit.Answer {
 			t.Helper()
 			ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
-			ws.Send(message)
+			if utf8.ValidString(message) {
+				ws.Send(message)
+			} else { // as text, it would close the connection
+				testkit.Must(t, ws.WriteMessage(websocket.BinaryMessage, []byte(message)))
+			}
 			a := ws.Receive()
 			ws.Alive()
 			return a
