@@ -5,7 +5,7 @@ import "time"
 // If a link is offered more than it can carry, serving messages in order of arrival starts each just before its deadline,
 // and almost none arrives. So once a message has been lost while it waited, the link counts as overloaded:
 //
-//   - A message that has used up a part of its time is late. Late messages share one turn, in which the newest goes first.
+//   - A message that has used up a part of its time is late. Late messages wait for the others, and the newest goes first.
 //   - Large messages of a similar size are written one after another, because interleaving would make all of them late.
 //
 // Nothing is dropped before its deadline, so a link that recovers still sends everything.
@@ -36,13 +36,13 @@ func (o *overload) active() bool {
 	return !o.until.IsZero()
 }
 
-// deferLate moves the transfers whose turn it is among the late ones, until one is in time or has begun.
+// deferLate gives the turn to a transfer that is in time or has begun, if there is one.
 func (o *overload) deferLate(r *rotation) {
 	if !o.active() {
 		return
 	}
 	now := time.Now()
-	for t := r.peek(); t != nil && !t.late && !t.hasLane() && t.isLate(now); t = r.peek() {
+	for t := r.skipLate(); t != nil && !t.late && !t.hasLane() && t.isLate(now); t = r.skipLate() {
 		t.unlist()
 		r.pushLate(t)
 	}

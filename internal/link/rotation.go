@@ -43,6 +43,14 @@ func (r *rotation) peek() *transfer {
 	return transfers.first
 }
 
+// skipLate is like peek, but first passes the turn on from the late transfers.
+func (r *rotation) skipLate() *transfer {
+	if t := r.peek(); t != nil && t.late {
+		r.order.MoveToBack(r.order.Front())
+	}
+	return r.peek()
+}
+
 // pop removes and returns the transfer whose turn it is, or nil.
 func (r *rotation) pop() *transfer {
 	t := r.peek()

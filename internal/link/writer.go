@@ -22,6 +22,7 @@ type writer struct {
 	mu            sync.Mutex
 	queue         queue
 	waiting       *[spaceClasses]rotation // senders that wait for space; nil until one has
+	soleTaken     bool                    // see [Link.AwaitSoleTurn]
 	flushing      bool                    // a flusher runs
 	contended     bool                    // the last batch had several messages or frames
 	burstFrames   int                     // frames that a busy reader has flushed since its last read

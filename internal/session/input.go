@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 
-	"github.com/mpreg/mpreg/internal/flow"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -11,35 +10,14 @@ import (
 )
 
 // openInput connects a request's input stream to the link.
-func (r *pendingRequest) openInput(request *wire.Request, input *wire.Input) {
+func (r *pendingRequest) openInput(input *wire.Input) {
 	s := r.session
 	budget := s.manager.admission.WindowBudget(s.clientQuota())
-	var receiver *rpc.InputReceiver
-	if s.peer != nil {
-		receiver = s.peer.NewInputReceiver(r.key.id, request, budget)
-	} else {
-		receiver = r.newJSONInput(request, budget)
-	}
+	receiver := s.protocol.newInput(r, budget)
 	input.Attach(receiver)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.input = receiver
-}
-
-// newJSONInput returns the receiver for the input stream of a JSON request.
-func (r *pendingRequest) newJSONInput(request *wire.Request, budget flow.Budget) *rpc.InputReceiver {
-	if r.window == nil {
-		r.openWindow(request) // no pull may follow the response, after which the caller can reuse its ID
-	}
-	s := r.session
-	sender := pullSender{link: s.link, kind: r.kind, u: r.key.u, window: r.window}
-	decode := wire.DecodeInputMessage
-	if s.attachments {
-		decode = wire.DecodeAttachedInputMessage
-	}
-	return rpc.NewInputReceiver(rpc.InputConfig{
-		Budget: budget, Windows: &s.inputWindows, Function: request.Commands[0].Function, Pull: sender.pull, Decode: decode,
-	})
 }
 
 // A pullSender grants credit to a JSON caller. It does not refer to the request, which is pooled.

@@ -26,20 +26,7 @@ func (s *session) BeginUpload(head []byte) link.Upload {
 
 // Rejected implements [link.Meter].
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
-	var key requestKey
-	if s.peer == nil {
-		h := wire.Sniff(head)
-		if s.failInput(h, rpcerr.From(cause)) {
-			return
-		}
-		key.u = h.U
-	} else if h, _, err := wire.DecodeFrameHeader(head); err == nil && isRequest(h) {
-		key.id = h.ID
-	} else if err == nil && isInput(h) {
-		s.peer.FailInput(h.ID, rpcerr.From(cause))
-		return
-	}
-	s.reject(s.replyKind(kind), key, rpcerr.From(cause))
+	s.protocol.discard(kind, head, rpcerr.From(cause))
 }
 
 // Queued implements [link.Meter]. What is queued for a client also counts as unread.

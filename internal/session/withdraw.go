@@ -51,11 +51,7 @@ func (s *session) Expired(call link.Call, kind link.Kind) {
 
 func (s *session) replaceResponse(kind link.Kind, key requestKey, e *rpcerr.Error) {
 	s.log.Debug("response withdrawn", "request", key.String(), "code", int64(e.Code))
-	if s.peer != nil {
-		s.peer.SendError(key.id, e)
-		return
-	}
-	s.rejectJSON(kind, key.u, e.At("", "", s.node.Name()))
+	s.protocol.sendError(kind, key, e)
 }
 
 // response returns the link's name for the response to a request.

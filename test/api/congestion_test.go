@@ -87,9 +87,13 @@ func jsonFetcher(t *testing.T, dial mpreg.DialFunc) transferCall {
 	ws, response, err := (&websocket.Dialer{NetDialContext: dial}).DialContext(t.Context(), "ws://node-0", nil)
 	testkit.Must(t, err)
 	testkit.Must(t, response.Body.Close())
-	t.Cleanup(func() { _ = ws.Close() })
+	var reading sync.WaitGroup
+	t.Cleanup(func() {
+		_ = ws.Close()
+		reading.Wait()
+	})
 	var sizes sync.Map // of the responses, by ID
-	go func() {
+	reading.Go(func() {
 		for {
 			_, data, err := ws.ReadMessage()
 			if err != nil {
@@ -99,7 +103,7 @@ func jsonFetcher(t *testing.T, dial mpreg.DialFunc) transferCall {
 			_, _ = fmt.Sscanf(string(data[:min(len(data), 50)]), `{"role":"rpc-response","u":"%d"`, &id)
 			sizes.Store(id, len(data))
 		}
-	}()
+	})
 	var lastID atomic.Int64
 	writing := make(chan struct{}, 1)
 	return func(size int, timeout time.Duration) bool {
