@@ -27,7 +27,7 @@ func TestHeadersOfConsecutiveRequests(t *testing.T) {
 					t.Fatal(err)
 				}
 				if read = new(RequestBuffer).TryDecodeJSON(message, "u", &before); read == nil {
-					t.Fatalf("missed the fast path: %s", message)
+					t.Fatalf("declined: %s", message)
 				}
 			} else {
 				read = readCall(t, request, &before)

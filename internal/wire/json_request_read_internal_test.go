@@ -12,7 +12,7 @@ import (
 // sameBytes compares values by their encoded bytes.
 var sameBytes = cmp.Comparer(func(a, b codec.Value) bool { return bytes.Equal(a.Bytes(), b.Bytes()) })
 
-func addFastPathSeeds(f *testing.F) {
+func addRequestSeeds(f *testing.F) {
 	for _, seed := range []string{
 		`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"f","args":[1, 1.0 ,"x"],"kwargs":{"k":[]},"locs":["gpu"]}]}`,
 		`{"u":"1","role":"rpc","refs":"explicit","return":["a"],"timeout_ms":1.5,"cmds":[{"name":"a","fun":"f","refs":{"/args/0":["b","c",0]}}]}`,
@@ -32,38 +32,25 @@ func addFastPathSeeds(f *testing.F) {
 	}
 }
 
-// The fast path must agree with the slow path.
-func FuzzFastPathRequest(f *testing.F) {
-	addFastPathSeeds(f)
+// A node already knows the ID, and reuses an earlier call's buffer and strings. That must not change the result.
+func FuzzReusedBuffer(f *testing.F) {
+	addRequestSeeds(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		fast, ok := readRequestFast(data, "", new(RequestBuffer), new(DecodeCache))
-		if !ok {
+		buf, cache := new(RequestBuffer), new(DecodeCache)
+		buf.TryDecodeJSON([]byte(`{"u":"0","cmds":[{"name":"a","fun":"g","args":[1,2],"locs":["x"]}]}`), "0", cache)
+		got := buf.TryDecodeJSON(data, Sniff(data).U, cache)
+		if got == nil || got.Input() != nil {
 			return
 		}
-		slow, err := readRequestSlow(data)
-		if err != nil {
-			t.Fatalf("the fast path accepts what the slow path rejects: %v", err)
-		}
-		if diff := cmp.Diff(slow, fast, sameBytes); diff != "" {
-			t.Errorf("(-slow +fast):\n%s", diff)
-		}
-		// A node already knows the ID and reuses an earlier call's buffer.
-		buf, cache := new(RequestBuffer), new(DecodeCache)
-		for _, earlier := range [][]byte{[]byte(`{"u":"0","cmds":[{"name":"a","fun":"g","args":[1,2],"locs":["x"]}]}`), data} {
-			if buf.TryDecodeJSON(earlier, Sniff(earlier).U, cache) == nil && slow.triviallyValid() {
-				t.Fatalf("not read a second time: %s", earlier)
-			}
-		}
-		if again := &buf.request; slow.triviallyValid() {
-			if diff := cmp.Diff(slow, again, sameBytes); diff != "" {
-				t.Errorf("with a reused buffer (-slow +fast):\n%s", diff)
-			}
+		want, err := DecodeRequest(data)
+		if diff := cmp.Diff(want, got, sameBytes); err != nil || diff != "" {
+			t.Errorf("%v (-new +reused):\n%s", err, diff)
 		}
 	})
 }
 
-// Typical client requests take the fast path.
-func TestFastPath(t *testing.T) {
+// Typical client requests are decoded on the read loop.
+func TestTryDecodeJSON(t *testing.T) {
 	request, err := AppendRequest(nil, &Request{
 		U: "1", Refs: RefsExplicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",
 		Headers: Headers{"k": "v"}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
@@ -75,7 +62,7 @@ func TestFastPath(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := readRequestFast(request, "1", new(RequestBuffer), new(DecodeCache)); !ok {
-		t.Errorf("missed the fast path: %s", request)
+	if new(RequestBuffer).TryDecodeJSON(request, "1", new(DecodeCache)) == nil {
+		t.Errorf("declined: %s", request)
 	}
 }
