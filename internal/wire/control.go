@@ -4,8 +4,10 @@ import "fmt"
 
 // Cancel tells a node that the client has stopped waiting for the response to request U.
 type Cancel struct {
-	U string `json:"u" validate:"required,maxbytes=128"`
+	U string `json:"u"`
 }
+
+func (c *Cancel) check(b *fieldChecker) { b.requestID("u", c.U) }
 
 // DecodeCancel decodes and validates a "cancel" message. Errors are of type *rpcerr.Error.
 func DecodeCancel(data []byte) (*Cancel, error) { return decodeAndValidate[Cancel](data) }
@@ -17,8 +19,14 @@ func AppendCancel(dst []byte, u string) []byte {
 
 // Auth carries a token for clients that cannot set HTTP headers, such as browsers.
 type Auth struct {
-	U     string `json:"u" validate:"required,maxbytes=128"`
-	Token string `json:"token" validate:"required,max=65536"`
+	U     string `json:"u"`
+	Token string `json:"token"`
+}
+
+func (a *Auth) check(b *fieldChecker) {
+	b.requestID("u", a.U)
+	b.present("token", a.Token != "")
+	b.chars("token", a.Token, maxToken)
 }
 
 // DecodeAuth decodes and validates an "auth" message. Errors are of type *rpcerr.Error.

@@ -9,8 +9,13 @@ import (
 
 // Envelope holds the fields needed to dispatch a JSON message: its role and request ID.
 type Envelope struct {
-	Role string `json:"role" validate:"max=256"`
-	U    string `json:"u" validate:"maxbytes=128"`
+	Role string `json:"role"`
+	U    string `json:"u"`
+}
+
+func (e *Envelope) check(b *fieldChecker) {
+	b.chars("role", e.Role, MaxName)
+	b.atMost("u", len(e.U), MaxID, "bytes")
 }
 
 // DecodeEnvelope decodes a message's envelope. Unlike Sniff, it verifies that the whole

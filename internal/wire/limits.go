@@ -8,7 +8,7 @@ import (
 )
 
 // Message limits cap the memory and CPU time that one message can cost a node. They are
-// far above realistic sizes. Per-field limits are in the validate struct tags.
+// far above realistic sizes.
 const (
 	// MaxMessage is the default maximum message size, in bytes after decompression. Nodes
 	// can override it.
@@ -33,8 +33,14 @@ const (
 	// MaxCallLocs limits the locs of a command, and those that it prefers.
 	MaxCallLocs = 256
 
-	// maxKey limits a routing key, in characters.
-	maxKey = 4096
+	// maxFanOutEntries limits the locs of a fan-out, and the pointers at which it places a list's elements.
+	maxFanOutEntries = 10_000
+
+	// Limits of strings, in characters.
+	maxKey         = 4096 // a routing key
+	maxPointer     = 4096 // the path of a reference's argument
+	maxHeaderValue = 8192
+	maxToken       = 65536
 
 	// maxNameBytes is the size of a name of MaxName characters at most.
 	maxNameBytes = MaxName * utf8.UTFMax
