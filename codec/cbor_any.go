@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -46,25 +47,25 @@ func (p *cborParser) fail(err error) (any, int) {
 
 // value decodes the item at i, and also returns the index after the item.
 func (p *cborParser) value(i int) (any, int) {
-	major, low, n, next := readHead(p.data, i)
+	major, n, next := cborhead.Read(p.data, i)
 	switch major {
-	case cborUint:
+	case cborhead.Uint:
 		if n > math.MaxInt64 {
 			return n, next
 		}
 		return int64(n), next
-	case cborNegInt:
+	case cborhead.NegInt:
 		if n > math.MaxInt64 {
 			return new(big.Int).Not(new(big.Int).SetUint64(n)), next
 		}
 		return -1 - int64(n), next
-	case cborBytes:
+	case cborhead.Bytes:
 		end := next + int(n)
 		return bulk.Clone(p.data[next:end]), end
-	case cborText:
+	case cborhead.Text:
 		end := next + int(n)
 		return bulk.String(p.data[next:end]), end
-	case cborArray:
+	case cborhead.Array:
 		s := make([]any, n)
 		end := walkCBOR(p.data, next, MaxDepth, major, n, func(k, i int) int {
 			x, end := p.value(i)
@@ -72,26 +73,26 @@ func (p *cborParser) value(i int) (any, int) {
 			return end
 		})
 		return s, end
-	case cborMap:
+	case cborhead.Map:
 		return p.mapping(next, n)
-	case cborTag:
+	case cborhead.Tag:
 		return p.tagged(i, n, next)
 	}
-	return simple(major|low, n), next
+	return simple(p.data[i], n), next
 }
 
 // simple decodes simple values and floats.
 func simple(first byte, bits uint64) any {
 	switch first {
-	case cborFalse:
+	case cborhead.False:
 		return false
-	case cborTrue:
+	case cborhead.True:
 		return true
-	case cborFloat16:
+	case cborhead.Float16:
 		return halfFloat(uint16(bits))
-	case cborFloat32:
+	case cborhead.Float32:
 		return float64(math.Float32frombits(uint32(bits)))
-	case cborFloat64:
+	case cborhead.Float64:
 		return math.Float64frombits(bits)
 	}
 	return nil
@@ -175,8 +176,8 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 		}
 		return t, end
 	case tagPosBignum, tagNegBignum:
-		major, _, n, start := readHead(p.data, next)
-		if major != cborBytes {
+		major, n, start := cborhead.Read(p.data, next)
+		if major != cborhead.Bytes {
 			return p.fail(fmt.Errorf("tag %d is not followed by bytes", tag))
 		}
 		end := start + int(n)
@@ -189,7 +190,7 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 	if messageKind(p.data, i) != cborext.NoMessage {
 		return p.message(i)
 	}
-	if next < len(p.data) && p.data[next]&0xe0 == cborTag { // only the innermost tag can be an extension
+	if next < len(p.data) && cborhead.Major(p.data[next]) == cborhead.Tag { // only the innermost tag can be an extension
 		return p.value(next)
 	}
 	x, err := readExtension(p.data, i)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 // appendCBORContent appends a text or byte string.
@@ -17,16 +18,16 @@ func appendCBORContent[S string | []byte](dst []byte, major byte, content S) []b
 	// Growing first saves the allocation for the head, but zeroes the memory, which append does not.
 	const maxZeroed = 4 << 10
 	if len(content) > maxZeroed {
-		return bulk.Append(appendHead(dst, major, uint64(len(content))), content)
+		return bulk.Append(cborhead.Append(dst, major, uint64(len(content))), content)
 	}
-	if cap(dst)-len(dst) < maxHead+len(content) {
-		dst = bulk.Grow(dst, headSize(len(content))+len(content))
+	if cap(dst)-len(dst) < cborhead.MaxSize+len(content) {
+		dst = bulk.Grow(dst, cborhead.Size(len(content))+len(content))
 	}
-	return append(appendHead(dst, major, uint64(len(content))), content...)
+	return append(cborhead.Append(dst, major, uint64(len(content))), content...)
 }
 
 func appendCBORFloat(dst []byte, f float64) []byte {
-	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, cborFloat64Size), cborFloat64), math.Float64bits(f))
+	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, cborFloat64Size), cborhead.Float64), math.Float64bits(f))
 }
 
 // appendCBORFloat32 appends the float32 v. It preserves a signaling NaN, which would not survive the conversion
@@ -36,27 +37,27 @@ func appendCBORFloat32(dst []byte, v reflect.Value) []byte {
 	if math.IsNaN(float64(f)) {
 		f, _ = reflect.TypeAssert[float32](v.Convert(reflect.TypeFor[float32]()))
 	}
-	return binary.BigEndian.AppendUint32(append(dst, cborFloat32), math.Float32bits(f))
+	return binary.BigEndian.AppendUint32(append(dst, cborhead.Float32), math.Float32bits(f))
 }
 
 func appendCBORInt(dst []byte, n int64) []byte {
 	if n < 0 {
-		return appendHead(dst, cborNegInt, uint64(-1-n))
+		return cborhead.Append(dst, cborhead.NegInt, uint64(-1-n))
 	}
-	return appendHead(dst, cborUint, uint64(n))
+	return cborhead.Append(dst, cborhead.Uint, uint64(n))
 }
 
 // appendCBORBig appends n as an integer if it fits, and otherwise as a bignum (RFC
 // 8949, section 3.4.3). Both forms write a negative n as -1-n.
 func appendCBORBig(dst []byte, n *big.Int) []byte {
-	major, tag, abs := cborUint, uint64(tagPosBignum), n
+	major, tag, abs := cborhead.Uint, uint64(tagPosBignum), n
 	if n.Sign() < 0 {
-		major, tag, abs = cborNegInt, tagNegBignum, new(big.Int).Not(n)
+		major, tag, abs = cborhead.NegInt, tagNegBignum, new(big.Int).Not(n)
 	}
 	if abs.IsUint64() {
-		return appendHead(dst, major, abs.Uint64())
+		return cborhead.Append(dst, major, abs.Uint64())
 	}
-	return appendCBORContent(appendHead(dst, cborTag, tag), cborBytes, abs.Bytes())
+	return appendCBORContent(cborhead.Append(dst, cborhead.Tag, tag), cborhead.Bytes, abs.Bytes())
 }
 
 // appendCBORTime appends t with tag 0. Years of more than four digits are rejected because RFC 3339
@@ -66,5 +67,5 @@ func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
 		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
 	}
 	var text [len(time.RFC3339Nano)]byte
-	return appendCBORContent(appendHead(dst, cborTag, tagTimeText), cborText, t.AppendFormat(text[:0], time.RFC3339Nano)), nil
+	return appendCBORContent(cborhead.Append(dst, cborhead.Tag, tagTimeText), cborhead.Text, t.AppendFormat(text[:0], time.RFC3339Nano)), nil
 }

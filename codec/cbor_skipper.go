@@ -1,5 +1,7 @@
 package codec
 
+import "github.com/mpreg/mpreg/internal/cborhead"
+
 // A skipper finds the ends of items in well-formed data. Sorting a map's keys skips its values, so it remembers the
 // ends of long maps; otherwise each level of nesting would scan them again.
 type skipper struct {
@@ -11,15 +13,15 @@ type skipper struct {
 func (s *skipper) skip(data []byte, i int) int {
 	const worthRemembering = 64 // items
 	s.scanned++
-	major, _, n, next := readHead(data, i)
+	major, n, next := cborhead.Read(data, i)
 	switch major {
-	case cborBytes, cborText:
+	case cborhead.Bytes, cborhead.Text:
 		return next + int(n)
-	case cborTag:
+	case cborhead.Tag:
 		return s.skip(data, next)
-	case cborArray:
+	case cborhead.Array:
 		return s.skipAll(data, next, n)
-	case cborMap:
+	case cborhead.Map:
 		if end, ok := s.ends[i]; ok {
 			return end
 		}

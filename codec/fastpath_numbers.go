@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 // numberLoops encodes and decodes the elements of a numeric slice v without reflecting on each.
@@ -65,9 +66,9 @@ func (intLoops[T]) appendCBOR(dst []byte, v reflect.Value) []byte {
 	s, start := sliceOf[T](v), len(dst)
 	for k, x := range s {
 		if dst = reserve(dst, start, k, len(s)); x < 0 {
-			dst = appendHead(dst, cborNegInt, uint64(^x))
+			dst = cborhead.Append(dst, cborhead.NegInt, uint64(^x))
 		} else {
-			dst = appendHead(dst, cborUint, uint64(x))
+			dst = cborhead.Append(dst, cborhead.Uint, uint64(x))
 		}
 	}
 	return dst
@@ -76,9 +77,9 @@ func (intLoops[T]) appendCBOR(dst []byte, v reflect.Value) []byte {
 func (intLoops[T]) decodeCBOR(data []byte, i int, v reflect.Value) int {
 	s := sliceOf[T](v)
 	for k := range s {
-		major, _, n, next := readHead(data, i)
-		x, ok := toInteger[T](n, major == cborNegInt)
-		if next < 0 || major > cborNegInt || !ok {
+		major, n, next := cborhead.Read(data, i)
+		x, ok := toInteger[T](n, major == cborhead.NegInt)
+		if next < 0 || major > cborhead.NegInt || !ok {
 			return -1
 		}
 		s[k], i = x, next
@@ -135,14 +136,14 @@ func (l floatLoops[T]) appendCBOR(dst []byte, v reflect.Value) []byte {
 	if l.bits == 32 {
 		for k, f := range s {
 			item := (*[cborFloat32Size]byte)(out[k*cborFloat32Size:])
-			item[0] = cborFloat32
+			item[0] = cborhead.Float32
 			binary.BigEndian.PutUint32(item[1:], math.Float32bits(float32(f)))
 		}
 		return dst
 	}
 	for k, f := range s {
 		item := (*[cborFloat64Size]byte)(out[k*cborFloat64Size:])
-		item[0] = cborFloat64
+		item[0] = cborhead.Float64
 		binary.BigEndian.PutUint64(item[1:], math.Float64bits(float64(f)))
 	}
 	return dst
@@ -153,10 +154,10 @@ func (l floatLoops[T]) decodeCBOR(data []byte, i int, v reflect.Value) int {
 	for k := range s {
 		// The first two cases are the forms that Append writes. A call would double their cost.
 		switch rest := data[i:]; {
-		case len(rest) >= cborFloat32Size && rest[0] == cborFloat32:
+		case len(rest) >= cborFloat32Size && rest[0] == cborhead.Float32:
 			s[k] = T(float64(math.Float32frombits(binary.BigEndian.Uint32(rest[1:]))))
 			i += cborFloat32Size
-		case len(rest) >= cborFloat64Size && rest[0] == cborFloat64 && l.bits == 64:
+		case len(rest) >= cborFloat64Size && rest[0] == cborhead.Float64 && l.bits == 64:
 			s[k] = T(math.Float64frombits(binary.BigEndian.Uint64(rest[1:])))
 			i += cborFloat64Size
 		default:

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -111,11 +112,11 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 	if t.isLeaf(n) {
 		return skipCBOR(data, i, left)
 	}
-	major, _, count, next := readHead(data, i)
+	major, count, next := cborhead.Read(data, i)
 	switch {
 	case next < 0:
 		return next
-	case major == cborTag:
+	case major == cborhead.Tag:
 		if kind, _ := cborext.KindOf(data[i:]); kind != cborext.Other {
 			return skipCBOR(data, i, left)
 		}
@@ -123,7 +124,7 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 			return skipCBOR(data, i, left)
 		}
 		return walkTagged(data, count, next, left, func(i, left int) int { return t.cborInside(data, i, left, n) })
-	case major == cborArray:
+	case major == cborhead.Array:
 		below := t.elements(n)
 		return walkCBOR(data, next, left, major, count, func(k, i int) int {
 			if k == below.index {
@@ -131,7 +132,7 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 			}
 			return skipCBOR(data, i, left-1)
 		})
-	case major == cborMap:
+	case major == cborhead.Map:
 		below := 0
 		return walkCBOR(data, next, left, major, count, func(k, i int) int {
 			switch {
@@ -155,9 +156,9 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 
 // cborMember is like member but takes the encoded key data[i:end].
 func (t *pathTree) cborMember(data []byte, i, end, n int) int {
-	major, _, _, next := readHead(data, i)
+	major, _, next := cborhead.Read(data, i)
 	key := data[next:end]
-	if major != cborText {
+	if major != cborhead.Text {
 		x, _, _ := parseCBORKey(data, i) // nil if it does not decode
 		text, ok := textKey(x)
 		if !ok {

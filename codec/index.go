@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -118,11 +119,11 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 		jsontext.WalkObject(data, i, MaxDepth, func(quoted []byte, i int) int { return member(jsontext.UnquoteKey(quoted), i) })
 	case !cbor:
 	default:
-		major, _, n, next := readHead(data, i)
+		major, n, next := cborhead.Read(data, i)
 		switch major {
-		case cborArray:
+		case cborhead.Array:
 			walkCBOR(data, next, MaxDepth, major, n, element)
-		case cborMap:
+		case cborhead.Map:
 			var key []byte
 			walkCBOR(data, next, MaxDepth, major, n, func(k, i int) int {
 				if k%2 == 1 {
@@ -132,7 +133,7 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 				key, p.fullScan = cborKey(data, i, end, p.fullScan)
 				return end
 			})
-		case cborTag:
+		case cborhead.Tag:
 			p.fullScan = true
 		}
 	}
@@ -146,8 +147,8 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 // cborKey returns the text of the key data[i:end]. A non-text key may collide with the text
 // of another key, so it forces a full scan of the object.
 func cborKey(data []byte, i, end int, fullScan bool) ([]byte, bool) {
-	major, _, _, next := readHead(data, i)
-	if major != cborText {
+	major, _, next := cborhead.Read(data, i)
+	if major != cborhead.Text {
 		return nil, true
 	}
 	return data[next:end], fullScan

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
@@ -68,31 +69,32 @@ func (d *decoder) item(i int) item {
 
 func cborItem(data []byte, i int) item {
 	it := item{tag: noTag, from: i}
-	major, low, n, next := readHead(data, i)
-	for major == cborTag {
+	major, n, next := cborhead.Read(data, i)
+	for major == cborhead.Tag {
 		it.tag = n
-		major, low, n, next = readHead(data, next)
+		i = next
+		major, n, next = cborhead.Read(data, i)
 	}
 	it.n, it.start, it.end = n, next, next
 	switch major {
-	case cborUint:
+	case cborhead.Uint:
 		it.kind = itemInt
-	case cborNegInt:
+	case cborhead.NegInt:
 		it.kind, it.neg = itemInt, true
-	case cborBytes, cborText:
+	case cborhead.Bytes, cborhead.Text:
 		it.kind, it.end = itemText, next+int(n)
-		if major == cborBytes {
+		if major == cborhead.Bytes {
 			it.kind = itemBytes
 			if it.tag == tagPosBignum || it.tag == tagNegBignum {
 				it.kind = itemBig
 			}
 		}
-	case cborArray:
+	case cborhead.Array:
 		it.kind, it.end = itemList, 0
-	case cborMap:
+	case cborhead.Map:
 		it.kind, it.end = itemMap, 0
 	default:
-		switch x := simple(major|low, n).(type) {
+		switch x := simple(data[i], n).(type) {
 		case bool:
 			it.kind, it.n = itemBool, 0
 			if x {

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -61,9 +62,9 @@ func parseCBORKey(data []byte, i int) (key any, end int, err error) {
 
 // isCBORContainer reports whether the item at i is a list or a map, apart from its tags.
 func isCBORContainer(data []byte, i int) bool {
-	major, _, _, next := readHead(data, i)
-	if major == cborTag {
+	major, _, next := cborhead.Read(data, i)
+	if major == cborhead.Tag {
 		return isCBORContainer(data, next)
 	}
-	return major == cborArray || major == cborMap
+	return major == cborhead.Array || major == cborhead.Map
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -33,7 +34,7 @@ func checkLoss(v codec.Value, arg any) error {
 // mayHaveEmptyObject is a cheap filter that spares most values the search. It is false for a custom
 // codec, which may well encode unexported fields.
 func mayHaveEmptyObject(v codec.Value) bool {
-	const emptyMap = 5 << 5
+	const emptyMap = cborhead.Map
 	if wire.IsCBORBased(v.Codec()) {
 		return bytes.IndexByte(v.Bytes(), emptyMap) >= 0
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -261,24 +262,19 @@ func kindOfJSON(data []byte) uint8 {
 	return kindUnknown
 }
 
-// kindOfCBOR uses the major type and, for simple values, the additional information.
+// kindOfCBOR returns the kind of the item with a first byte.
 func kindOfCBOR(first byte) uint8 {
-	switch first >> 5 {
-	case 0, 1:
+	switch major := cborhead.Major(first); {
+	case major == cborhead.Uint, major == cborhead.NegInt, cborhead.Float16 <= first && first <= cborhead.Float64:
 		return kindNumber
-	case 2, 3:
+	case major == cborhead.Bytes, major == cborhead.Text:
 		return kindString
-	case 4:
+	case major == cborhead.Array:
 		return kindArray
-	case 5:
+	case major == cborhead.Map:
 		return kindObject
-	case 7:
-		switch {
-		case first == 0xf4 || first == 0xf5:
-			return kindBool
-		case first >= 0xf9 && first <= 0xfb:
-			return kindNumber
-		}
+	case first == cborhead.False, first == cborhead.True:
+		return kindBool
 	}
 	return kindUnknown // a tag, or null
 }

@@ -8,13 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
-	"github.com/mpreg/mpreg/internal/wire/cborext"
-)
-
-// Parts of the first byte of a CBOR item.
-const (
-	indefiniteLength = 31   // in the lower five bits
-	cborBreak        = 0xff // ends an item of indefinite length
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 var (
@@ -30,7 +24,7 @@ var (
 //
 // A head precedes the items that it counts, so one pass finds the lengths and a second one copies.
 func Definite(data []byte) ([]byte, error) {
-	if bytes.IndexByte(data, cborBreak) < 0 && (len(data) == 0 || !isIndefinite(data[0])) {
+	if bytes.IndexByte(data, cborhead.Break) < 0 && (len(data) == 0 || !cborhead.IsIndefinite(data[0])) {
 		return data, nil
 	}
 	m := measurer{data: data}
@@ -56,30 +50,30 @@ type measurer struct {
 
 // item returns the index after the item at i, which may nest depth levels.
 func (m *measurer) item(i, depth int) (end int, err error) {
-	for i >= 0 && i < len(m.data) && m.data[i]>>5 == majorTag {
-		_, _, i = cborext.Head(m.data, i)
+	for i >= 0 && i < len(m.data) && cborhead.Major(m.data[i]) == cborhead.Tag {
+		_, _, i = cborhead.Read(m.data, i)
 	}
 	if i < 0 || i >= len(m.data) {
 		return 0, errIncompleteCBOR
 	}
-	major := m.data[i] >> 5
-	if depth == 0 && (major == majorArray || major == majorMap) {
+	major := cborhead.Major(m.data[i])
+	if depth == 0 && (major == cborhead.Array || major == cborhead.Map) {
 		return 0, codec.ErrDepth
 	}
-	if isIndefinite(m.data[i]) {
+	if cborhead.IsIndefinite(m.data[i]) {
 		return m.indefinite(major, i+1, depth)
 	}
-	_, n, i := cborext.Head(m.data, i)
+	_, n, i := cborhead.Read(m.data, i)
 	switch {
 	case i < 0:
 		return 0, errIncompleteCBOR
-	case major < majorBytes || major > majorMap:
+	case major < cborhead.Bytes || major > cborhead.Map:
 		return i, nil
 	case n > uint64(len(m.data)-i):
 		return 0, errIncompleteCBOR
-	case major == majorBytes || major == majorText:
+	case major == cborhead.Bytes || major == cborhead.Text:
 		return i + int(n), nil
-	case major == majorMap:
+	case major == cborhead.Map:
 		n *= 2
 	}
 	for ; n > 0 && err == nil; n-- {
@@ -93,9 +87,9 @@ func (m *measurer) indefinite(major byte, i, depth int) (end int, err error) {
 	slot := len(m.lengths)
 	m.lengths = append(m.lengths, 0)
 	length := 0
-	for i >= len(m.data) || m.data[i] != cborBreak {
+	for i >= len(m.data) || m.data[i] != cborhead.Break {
 		size := 1
-		if major == majorArray || major == majorMap {
+		if major == cborhead.Array || major == cborhead.Map {
 			i, err = m.item(i, depth-1)
 		} else {
 			size, i, err = m.chunk(major, i)
@@ -105,7 +99,7 @@ func (m *measurer) indefinite(major byte, i, depth int) (end int, err error) {
 		}
 		length += size
 	}
-	if major == majorMap {
+	if major == cborhead.Map {
 		if length%2 != 0 {
 			return 0, errKeyAlone
 		}
@@ -123,22 +117,17 @@ func (m *measurer) indefinite(major byte, i, depth int) (end int, err error) {
 
 // chunk returns the size of the part of a string at i, and the index after it.
 func (m *measurer) chunk(major byte, i int) (size, end int, err error) {
-	if i < len(m.data) && (m.data[i]>>5 != major || isIndefinite(m.data[i])) {
+	if i < len(m.data) && (cborhead.Major(m.data[i]) != major || cborhead.IsIndefinite(m.data[i])) {
 		return 0, 0, errBadChunk
 	}
-	_, n, start := cborext.Head(m.data, i)
+	_, n, start := cborhead.Read(m.data, i)
 	switch {
 	case start < 0 || n > uint64(len(m.data)-start):
 		return 0, 0, errIncompleteCBOR
-	case major == majorText && n > 0 && !utf8.RuneStart(m.data[start]):
+	case major == cborhead.Text && n > 0 && !utf8.RuneStart(m.data[start]):
 		return 0, 0, errSplitCharacter
 	}
 	return int(n), start + int(n), nil
-}
-
-// isIndefinite reports whether first starts a string, array or map of indefinite length.
-func isIndefinite(first byte) bool {
-	return first&31 == indefiniteLength && majorBytes <= first>>5 && first>>5 <= majorMap
 }
 
 // appendDefinite appends the well-formed item in data with lengths in its heads, and without breaks and the heads
@@ -148,25 +137,25 @@ func appendDefinite(dst, data []byte, lengths []uint32) []byte {
 	inString := false
 	for i := 0; i < len(data); {
 		first := data[i]
-		major := first >> 5
-		if first != cborBreak && !isIndefinite(first) {
-			_, n, next := cborext.Head(data, i)
+		major := cborhead.Major(first)
+		if first != cborhead.Break && !cborhead.IsIndefinite(first) {
+			_, n, next := cborhead.Read(data, i)
 			if inString {
 				dst = bulk.Append(dst, data[copied:i])
 				copied = next
 			}
 			i = next
-			if major == majorBytes || major == majorText {
+			if major == cborhead.Bytes || major == cborhead.Text {
 				i += int(n)
 			}
 			continue
 		}
 		dst = bulk.Append(dst, data[copied:i])
-		if first != cborBreak {
-			dst = cborext.AppendHead(dst, major<<5, uint64(lengths[0]))
+		if first != cborhead.Break {
+			dst = cborhead.Append(dst, major, uint64(lengths[0]))
 			lengths = lengths[1:]
 		}
-		inString = major == majorBytes || major == majorText
+		inString = major == cborhead.Bytes || major == cborhead.Text
 		i++
 		copied = i
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -38,7 +39,7 @@ var mapDecoder = func() cbor.DecMode {
 // decodeMap decodes a CBOR map into one of this package's structs. The error is meant for
 // the sender, so it mentions no Go types.
 func decodeMap(data []byte, dst any) error {
-	if !isCBORMap(data) {
+	if !cborhead.Is(data, cborhead.Map) {
 		return errors.New("expected a CBOR map")
 	}
 	err := mapDecoder.Unmarshal(data, dst)
@@ -47,9 +48,6 @@ func decodeMap(data []byte, dst any) error {
 	}
 	return mapError(err)
 }
-
-// isCBORMap checks only the first byte.
-func isCBORMap(data []byte) bool { return len(data) > 0 && data[0]>>5 == 5 }
 
 // mapError translates a CBOR decoding error into protocol terms.
 func mapError(err error) error {

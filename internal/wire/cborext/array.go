@@ -8,6 +8,7 @@ import (
 	"math/bits"
 
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 const (
@@ -48,20 +49,20 @@ type Array struct {
 
 // ReadArray reads the array at the start of data, and also returns the size of the item.
 func ReadArray(data []byte) (a Array, size int, err error) {
-	_, tag, i := head(data, 0)
+	_, tag, i := cborhead.Read(data, 0)
 	if tag != tagShaped {
 		count, end, err := a.readElements(data, 0)
 		a.shape, a.size = []uint64{count}, end
 		return a, end, err
 	}
-	_, parts, i := head(data, i)
-	major, dimensions, i := head(data, i)
-	if i < 0 || parts != 2 || major != majorArray || dimensions > maxDimensions {
+	_, parts, i := cborhead.Read(data, i)
+	major, dimensions, i := cborhead.Read(data, i)
+	if i < 0 || parts != 2 || major != cborhead.Array || dimensions > maxDimensions {
 		return a, 0, fmt.Errorf("a multi-dimensional array (tag 40) must be a shape of at most %d lengths and the elements", maxDimensions)
 	}
 	a.shape = make([]uint64, dimensions)
 	for k := range a.shape {
-		if major, a.shape[k], i = head(data, i); i < 0 || major != majorUint {
+		if major, a.shape[k], i = cborhead.Read(data, i); i < 0 || major != cborhead.Uint {
 			return a, 0, errors.New("the shape of an array (tag 40) must be non-negative integers")
 		}
 	}
@@ -87,12 +88,12 @@ func product(shape []uint64) uint64 {
 
 // readElements reads the typed array or the list at i.
 func (a *Array) readElements(data []byte, i int) (count uint64, end int, err error) {
-	major, n, start := head(data, i)
-	if major == majorArray {
+	major, n, start := cborhead.Read(data, i)
+	if major == cborhead.Array {
 		end, err = a.readItems(data, start, n)
 		return n, end, err
 	}
-	if a.data, end = byteString(data, start); end < 0 || major != majorTag || kindOf(n, majorBytes) != KindArray {
+	if a.data, end = byteString(data, start); end < 0 || major != cborhead.Tag || kindOf(n, cborhead.Bytes) != KindArray {
 		return 0, 0, errors.New("the elements of an array must be a typed array or a list")
 	}
 	if a.tag, a.width = n, 1<<(n&3); n&typedFloat != 0 {
@@ -146,14 +147,14 @@ func skipScalar(data []byte, i int) int {
 	if kind, _ := KindOf(data[i:]); kind != Other {
 		return -1
 	}
-	major, n, i := head(data, i)
-	for major == majorTag {
-		major, n, i = head(data, i)
+	major, n, i := cborhead.Read(data, i)
+	for major == cborhead.Tag {
+		major, n, i = cborhead.Read(data, i)
 	}
 	switch {
-	case i < 0, major == majorArray, major == majorMap:
+	case i < 0, major == cborhead.Array, major == cborhead.Map:
 		return -1
-	case major != majorBytes && major != majorText:
+	case major != cborhead.Bytes && major != cborhead.Text:
 		return i
 	case n > uint64(len(data)-i):
 		return -1
@@ -193,15 +194,15 @@ func (a Array) Append(dst []byte) []byte {
 		return append(dst, cursor.Next()...)
 	}
 	if len(a.shape) > 1 || a.tag == 0 {
-		dst = appendHead(append(appendMarked(dst, tagShaped), majorArray|2), majorArray, uint64(len(a.shape)))
+		dst = cborhead.Append(append(appendMarked(dst, tagShaped), cborhead.Array|2), cborhead.Array, uint64(len(a.shape)))
 		for _, length := range a.shape {
-			dst = appendHead(dst, majorUint, length)
+			dst = cborhead.Append(dst, cborhead.Uint, length)
 		}
 	}
 	if a.tag == 0 {
-		dst = appendHead(dst, majorArray, product(a.shape))
+		dst = cborhead.Append(dst, cborhead.Array, product(a.shape))
 	} else {
-		dst = appendHead(appendMarked(dst, a.tag), majorBytes, uint64(len(a.data)))
+		dst = cborhead.Append(appendMarked(dst, a.tag), cborhead.Bytes, uint64(len(a.data)))
 	}
 	return bulk.Append(dst, a.elements())
 }
@@ -215,7 +216,7 @@ func (a Array) AppendRows(dst []byte) ([]byte, error) {
 		return nil, err
 	}
 	a.Index()
-	dst = appendHead(bulk.Grow(dst, a.size), majorArray, a.shape[0])
+	dst = cborhead.Append(bulk.Grow(dst, a.size), cborhead.Array, a.shape[0])
 	for k := range int(a.shape[0]) {
 		row, _ := a.At(k)
 		dst = row.Append(dst)

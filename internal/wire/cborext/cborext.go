@@ -13,21 +13,9 @@
 package cborext
 
 import (
-	"encoding/binary"
 	"errors"
-	"math"
-)
 
-// Major types, in the upper three bits of an item's first byte.
-const (
-	majorUint byte = iota << 5
-	majorNegInt
-	majorBytes
-	majorText
-	majorArray
-	majorMap
-	majorTag
-	majorSimple
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 const (
@@ -54,8 +42,8 @@ const (
 // KindOf classifies the item at the start of data. start is the index of the tag that decides, which is
 // the innermost one. An item whose tag is not marked is Other.
 func KindOf(data []byte) (kind Kind, start int) {
-	for i := 0; i < len(data) && data[i]&0xe0 == majorTag; {
-		_, tag, next := head(data, i)
+	for i := 0; i < len(data) && cborhead.Major(data[i]) == cborhead.Tag; {
+		_, tag, next := cborhead.Read(data, i)
 		if next < 0 {
 			break
 		}
@@ -70,11 +58,11 @@ func KindOf(data []byte) (kind Kind, start int) {
 // kindOf classifies a tag by its number and the major type of its content.
 func kindOf(tag uint64, content byte) Kind {
 	switch {
-	case content == majorBytes && tag >= tagFirstTyped && tag <= tagLastTyped, content == majorArray && tag == tagShaped:
+	case content == cborhead.Bytes && tag >= tagFirstTyped && tag <= tagLastTyped, content == cborhead.Array && tag == tagShaped:
 		return KindArray
-	case content == majorArray && tag == tagDecimal:
+	case content == cborhead.Array && tag == tagDecimal:
 		return KindDecimal
-	case content == majorBytes && tag == tagUUID:
+	case content == cborhead.Bytes && tag == tagUUID:
 		return KindUUID
 	}
 	return Other
@@ -144,56 +132,23 @@ func appendPlain(dst []byte, kind Kind, data []byte) (out []byte, size int, err 
 	}
 }
 
-// head reads the head of the item at i. next is the index after it, or -1 if i is negative or the head
-// is malformed.
-func head(data []byte, i int) (major byte, n uint64, next int) {
-	if i < 0 || i >= len(data) {
-		return 0, 0, -1
-	}
-	major, low := data[i]&0xe0, data[i]&0x1f
-	if low < 24 {
-		return major, uint64(low), i + 1
-	}
-	if next = i + 1 + 1<<(low-24); low > 27 || next > len(data) {
-		return 0, 0, -1
-	}
-	for _, b := range data[i+1 : next] {
-		n = n<<8 | uint64(b)
-	}
-	return major, n, next
-}
-
-// byteString returns the content of the byte string at i. next is as for head.
+// byteString returns the content of the byte string at i. next is the index after it, or -1.
 func byteString(data []byte, i int) (content []byte, next int) {
-	major, n, start := head(data, i)
-	if start < 0 || major != majorBytes || n > uint64(len(data)-start) {
+	major, n, start := cborhead.Read(data, i)
+	if start < 0 || major != cborhead.Bytes || n > uint64(len(data)-start) {
 		return nil, -1
 	}
 	next = start + int(n)
 	return data[start:next:next], next
 }
 
-func appendHead(dst []byte, major byte, n uint64) []byte {
-	switch {
-	case n < 24:
-		return append(dst, major|byte(n))
-	case n <= math.MaxUint8:
-		return append(dst, major|24, byte(n))
-	case n <= math.MaxUint16:
-		return binary.BigEndian.AppendUint16(append(dst, major|25), uint16(n))
-	case n <= math.MaxUint32:
-		return binary.BigEndian.AppendUint32(append(dst, major|26), uint32(n))
-	}
-	return binary.BigEndian.AppendUint64(append(dst, major|27), n)
-}
-
 func appendInt(dst []byte, n int64) []byte {
 	if n < 0 {
-		return appendHead(dst, majorNegInt, uint64(^n))
+		return cborhead.Append(dst, cborhead.NegInt, uint64(^n))
 	}
-	return appendHead(dst, majorUint, uint64(n))
+	return cborhead.Append(dst, cborhead.Uint, uint64(n))
 }
 
 func appendText(dst []byte, text string) []byte {
-	return append(appendHead(dst, majorText, uint64(len(text))), text...)
+	return append(cborhead.Append(dst, cborhead.Text, uint64(len(text))), text...)
 }

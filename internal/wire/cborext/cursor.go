@@ -1,6 +1,10 @@
 package cborext
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/mpreg/mpreg/internal/cborhead"
+)
 
 // A Cursor reads the elements of an array in order.
 type Cursor struct {
@@ -33,7 +37,7 @@ func (c *Cursor) appendLists(dst []byte, shape []uint64) []byte {
 	if len(shape) == 0 {
 		return append(dst, c.Next()...)
 	}
-	dst = appendHead(dst, majorArray, shape[0])
+	dst = cborhead.Append(dst, cborhead.Array, shape[0])
 	for range shape[0] {
 		dst = c.appendLists(dst, shape[1:])
 	}
@@ -52,7 +56,7 @@ func appendNumber(dst []byte, tag uint64, element []byte) []byte {
 	}
 	switch {
 	case tag&typedFloat != 0:
-		dst = append(dst, majorSimple|(25+byte(tag&3)))
+		dst = append(dst, cborhead.Simple|(25+byte(tag&3)))
 		for shift := 8 * (len(element) - 1); shift >= 0; shift -= 8 {
 			dst = append(dst, byte(n>>shift))
 		}
@@ -60,5 +64,5 @@ func appendNumber(dst []byte, tag uint64, element []byte) []byte {
 	case tag&typedSigned != 0:
 		return appendInt(dst, int64(n<<unused)>>unused)
 	}
-	return appendHead(dst, majorUint, n)
+	return cborhead.Append(dst, cborhead.Uint, n)
 }

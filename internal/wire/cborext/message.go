@@ -3,6 +3,8 @@ package cborext
 import (
 	"bytes"
 	"errors"
+
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 // The binary protobuf codec is CBOR with three more tags, whose numbers spell "mpb" and a digit:
@@ -46,8 +48,8 @@ func NextMessage(data []byte, i int) int {
 		if MessageKindOf(data[i:]) != NoMessage {
 			return i
 		}
-		major, n, next := head(data, i)
-		if next >= 0 && (major == majorBytes || major == majorText) {
+		major, n, next := cborhead.Read(data, i)
+		if next >= 0 && (major == cborhead.Bytes || major == cborhead.Text) {
 			next += int(min(n, uint64(len(data)-next)))
 		}
 		i = next
@@ -81,13 +83,13 @@ const MaxMessageHead = messageTagSize + 1 + 2*9
 
 // AppendMessageHead appends a message up to its wire format, which has size bytes.
 func AppendMessageHead(dst []byte, name string, size int) []byte {
-	dst = append(Message.AppendTag(dst), majorArray|2)
-	return appendHead(appendText(dst, name), majorBytes, uint64(size))
+	dst = append(Message.AppendTag(dst), cborhead.Array|2)
+	return cborhead.Append(appendText(dst, name), cborhead.Bytes, uint64(size))
 }
 
 // AppendEnumValue appends an enum value.
 func AppendEnumValue(dst []byte, name string, number int32) []byte {
-	dst = append(EnumValue.AppendTag(dst), majorArray|2)
+	dst = append(EnumValue.AppendTag(dst), cborhead.Array|2)
 	return appendInt(appendText(dst, name), int64(number))
 }
 
@@ -120,7 +122,7 @@ func MessageName(data []byte) ([]byte, bool) {
 // ReadEnumValue returns the two CBOR items in the enum value that is data.
 func ReadEnumValue(data []byte) (name, number []byte, err error) {
 	_, next := readName(data, EnumValue)
-	if major, _, end := head(data, next); end != len(data) || major > majorNegInt {
+	if major, _, end := cborhead.Read(data, next); end != len(data) || major > cborhead.NegInt {
 		return nil, nil, ErrMessage
 	}
 	return data[messageTagSize+1 : next], data[next:], nil
@@ -128,11 +130,11 @@ func ReadEnumValue(data []byte) (name, number []byte, err error) {
 
 // readName reads a tag of the given kind up to the second element of its pair. next is as for head.
 func readName(data []byte, kind MessageKind) (name []byte, next int) {
-	if MessageKindOf(data) != kind || data[messageTagSize] != majorArray|2 {
+	if MessageKindOf(data) != kind || data[messageTagSize] != cborhead.Array|2 {
 		return nil, -1
 	}
-	major, n, start := head(data, messageTagSize+1)
-	if start < 0 || major != majorText || n > uint64(len(data)-start) {
+	major, n, start := cborhead.Read(data, messageTagSize+1)
+	if start < 0 || major != cborhead.Text || n > uint64(len(data)-start) {
 		return nil, -1
 	}
 	next = start + int(n)

@@ -8,11 +8,13 @@ import (
 	"math/big"
 	"strconv"
 	"strings"
+
+	"github.com/mpreg/mpreg/internal/cborhead"
 )
 
 // ReadUUID returns the text of the UUID at the start of data, and the size of the item.
 func ReadUUID(data []byte) (text string, size int, err error) {
-	_, _, i := head(data, 0)
+	_, _, i := cborhead.Read(data, 0)
 	id, size := byteString(data, i)
 	if len(id) != 16 {
 		return "", 0, errors.New("a UUID (tag 37) must have 16 bytes")
@@ -33,15 +35,15 @@ var errDecimal = errors.New("a decimal fraction (tag 4) must be a 32-bit exponen
 // ReadDecimal returns the decimal fraction at the start of data as a JSON number, and the size of the item.
 // The number is exact and keeps its trailing zeros.
 func ReadDecimal(data []byte) (text string, size int, err error) {
-	_, _, i := head(data, 0)
-	_, count, i := head(data, i)
-	major, n, i := head(data, i)
+	_, _, i := cborhead.Read(data, 0)
+	_, count, i := cborhead.Read(data, i)
+	major, n, i := cborhead.Read(data, i)
 	mantissa, size := readInteger(data, i)
-	if size < 0 || count != 2 || major > majorNegInt || n > math.MaxInt32 {
+	if size < 0 || count != 2 || major > cborhead.NegInt || n > math.MaxInt32 {
 		return "", 0, errDecimal
 	}
 	exponent := int64(n)
-	if major == majorNegInt {
+	if major == cborhead.NegInt {
 		exponent = ^exponent
 	}
 	text = mantissa.String()
@@ -61,17 +63,17 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 
 // readInteger reads the integer or bignum at i. next is as for head.
 func readInteger(data []byte, i int) (x *big.Int, next int) {
-	major, n, next := head(data, i)
-	x, negative := new(big.Int).SetUint64(n), major == majorNegInt
+	major, n, next := cborhead.Read(data, i)
+	x, negative := new(big.Int).SetUint64(n), major == cborhead.NegInt
 	switch {
-	case major == majorTag && (n == tagPosBignum || n == tagNegBignum):
+	case major == cborhead.Tag && (n == tagPosBignum || n == tagNegBignum):
 		var content []byte
 		if content, next = byteString(data, next); len(content) > maxMantissa {
 			return nil, -1
 		}
 		x.SetBytes(content)
 		negative = n == tagNegBignum
-	case major > majorNegInt:
+	case major > cborhead.NegInt:
 		return nil, -1
 	}
 	if negative {
@@ -93,13 +95,13 @@ func appendDecimal(dst []byte, text string) []byte {
 			n.Not(n)
 		}
 		content := n.Bytes()
-		return append(appendHead(appendHead(dst, majorTag, tag), majorBytes, uint64(len(content))), content...)
+		return append(cborhead.Append(cborhead.Append(dst, cborhead.Tag, tag), cborhead.Bytes, uint64(len(content))), content...)
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || significant(text) != significant(strconv.FormatFloat(f, 'e', -1, 64)) {
 		return appendText(dst, text)
 	}
-	return binary.BigEndian.AppendUint64(append(dst, majorSimple|27), math.Float64bits(f))
+	return binary.BigEndian.AppendUint64(append(dst, cborhead.Simple|27), math.Float64bits(f))
 }
 
 // significant returns the digits of a number without the zeros around them.
