@@ -3,38 +3,32 @@ package codec
 import (
 	"bytes"
 	"math/bits"
-	"sync"
 
 	"github.com/mpreg/mpreg/internal/bulk"
-	"github.com/mpreg/mpreg/internal/poison"
 )
 
-// buffers pools scratch buffers. The encoded size of a value is not known in advance, so a
+// scratchSize is the size of a scratch buffer. The encoded size of a value is not known in advance, so a
 // new slice would grow several times. Encoding into a scratch buffer and copying the result
 // takes one allocation of the right size.
-var buffers = sync.Pool{New: func() any { return new([]byte) }}
-
-// maxPooledBuffer is the largest capacity that is returned to the pool.
-const maxPooledBuffer = 64 << 10
+const scratchSize = 64 << 10
 
 // appendBuffered appends v to dst, through a scratch buffer if dst has no capacity.
 func (e encoder) appendBuffered(dst []byte, v any) ([]byte, error) {
 	if cap(dst) > 0 || allocatesOnce(v) {
 		return e.append(dst, v, MaxDepth)
 	}
-	buf := buffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds nothing else
-	defer buffers.Put(buf)
-	out, err := e.append((*buf)[:0], v, MaxDepth)
-	if err != nil {
-		return dst, err
+	scratch := bulk.Get(scratchSize)
+	out, err := e.append(scratch, v, MaxDepth)
+	switch {
+	case err != nil:
+	case cap(out) > cap(scratch):
+		dst = out // a copy would cost more than the unused capacity
+	default:
+		dst = bytes.Clone(out)
+		scratch = out
 	}
-	if cap(out) > maxPooledBuffer {
-		return out, nil // a copy would cost more than the unused capacity
-	}
-	*buf = out
-	dst = bytes.Clone(out)
-	poison.Bytes(out)
-	return dst, nil
+	bulk.Put(scratch)
+	return dst, err
 }
 
 // allocatesOnce reports whether encoding v takes one allocation even without a scratch buffer.

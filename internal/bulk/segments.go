@@ -3,27 +3,10 @@ package bulk
 import (
 	"io"
 	"runtime"
-	"sync"
-
-	"github.com/mpreg/mpreg/internal/poison"
 )
 
-// SegmentSize is the size of a pooled segment.
+// SegmentSize is the unit in which input of unknown size is collected.
 const SegmentSize = 64 << 10
-
-var segmentPool = sync.Pool{New: func() any { return new([SegmentSize]byte) }}
-
-// NewSegment returns SegmentSize bytes of unspecified content.
-func NewSegment() []byte {
-	segment, _ := segmentPool.Get().(*[SegmentSize]byte)
-	return segment[:]
-}
-
-// FreeSegment recycles the result of NewSegment.
-func FreeSegment(segment []byte) {
-	poison.Bytes(segment)
-	segmentPool.Put((*[SegmentSize]byte)(segment[:SegmentSize]))
-}
 
 // A Buffer collects input of unknown size in pooled segments. A growing slice would allocate several
 // times that size, and leave all of it as garbage if the input is rejected. The zero value is empty.
@@ -39,7 +22,7 @@ func (b *Buffer) Len() int { return b.size }
 func (b *Buffer) Fill(r io.Reader, accept func(n int64) error) error {
 	for {
 		if b.size == len(b.segments)*SegmentSize {
-			b.segments = append(b.segments, NewSegment()[:0])
+			b.segments = append(b.segments, Get(SegmentSize))
 		}
 		last := &b.segments[len(b.segments)-1]
 		n, err := r.Read((*last)[len(*last):SegmentSize])
@@ -78,6 +61,6 @@ func (b *Buffer) Each(f func([]byte)) {
 
 // Release empties the buffer and recycles its memory.
 func (b *Buffer) Release() {
-	b.Each(FreeSegment)
+	b.Each(Put)
 	*b = Buffer{}
 }

@@ -1,10 +1,6 @@
 package link
 
-import (
-	"sync"
-
-	"github.com/mpreg/mpreg/internal/poison"
-)
+import "github.com/mpreg/mpreg/internal/bulk"
 
 const (
 	// maxInputBuffer is the size of a pooled input buffer. Larger messages bypass it.
@@ -18,17 +14,15 @@ const (
 	busyBursts = 8
 )
 
-var inputBuffers = sync.Pool{New: func() any { return new([maxInputBuffer]byte) }}
-
 // inputBuffer holds bytes that were received but not handled yet. It borrows its memory from a pool only while
 // there are any. The zero value is empty.
 type inputBuffer struct {
 	buf      []byte // pooled, small or nil
 	from, to int    // buf[from:to] is unread
 
-	pooled *[maxInputBuffer]byte // nil unless borrowed
-	small  []byte                // of waitBuffer bytes; allocated on first use
-	bursts int                   // consecutive bursts that exceeded waitBuffer, up to busyBursts
+	pooled []byte // nil unless borrowed
+	small  []byte // of waitBuffer bytes; allocated on first use
+	bursts int    // consecutive bursts that exceeded waitBuffer, up to busyBursts
 }
 
 func (b *inputBuffer) empty() bool { return b.from == b.to }
@@ -37,8 +31,8 @@ func (b *inputBuffer) empty() bool { return b.from == b.to }
 func (b *inputBuffer) reserve(n int) []byte {
 	switch {
 	case b.pooled == nil:
-		b.pooled, _ = inputBuffers.Get().(*[maxInputBuffer]byte)
-		b.move(b.pooled[:])
+		b.pooled = bulk.Get(maxInputBuffer)[:maxInputBuffer]
+		b.move(b.pooled)
 	case b.empty(), b.from+n > len(b.buf):
 		b.move(b.buf)
 	}
@@ -72,8 +66,7 @@ func (b *inputBuffer) reserveForWait() []byte {
 // release returns the memory of an empty buffer to the pool.
 func (b *inputBuffer) release() {
 	if b.pooled != nil {
-		poison.Bytes(b.buf[:b.to])
-		inputBuffers.Put(b.pooled)
+		bulk.Put(b.pooled[:b.to])
 	}
 	b.pooled, b.buf = nil, nil
 	b.from, b.to = 0, 0

@@ -157,12 +157,11 @@ func (r *InputReceiver) AddMessage(message []byte, owned bool) {
 }
 
 // retain returns data in memory that the read loop does not reuse, and its segment if that memory is pooled.
-func retain(data []byte, owned bool) ([]byte, *chunk.Segment) {
+func retain(data []byte, owned bool) (_, segment []byte) {
 	if owned {
 		return data, nil
 	}
-	segment := chunk.NewSegment(len(data))
-	return append(segment.Buffer(), data...), segment
+	return chunk.Join(nil, data)
 }
 
 // add queues an item. Exceeding the window fails the stream; otherwise the peer could use unbounded memory.

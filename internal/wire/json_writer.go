@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -195,4 +196,13 @@ func (b *limitedWriter) levels(levels []Level) {
 		b.literal("}")
 	}
 	b.literal("]")
+}
+
+// BufferFor returns a pooled buffer that probably holds a JSON message with values of a total size.
+func BufferFor(size int) []byte {
+	const envelope = 512
+	if size > bulk.SegmentSize { // the message is not recycled, and may be over its limit
+		return nil
+	}
+	return bulk.Get(size + envelope)
 }

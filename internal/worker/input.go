@@ -108,12 +108,12 @@ func (in *input) pulled() bool { return in != nil && in.sender.Pulled() }
 
 // WriteItem implements [rpc.InputWriter].
 func (in *input) WriteItem(ctx context.Context, u string, n int64, item codec.Value) (cost int64, err error) {
-	buf := link.GetBuffer()
-	defer link.PutBuffer(buf)
-	if *buf, err = in.appendItem((*buf)[:0], u, item); err != nil {
+	message, err := in.appendItem(wire.BufferFor(len(item.Bytes())), u, item)
+	if err != nil {
 		return 0, in.itemError(n, rpcerr.From(err))
 	}
-	return wire.InputCost(len(*buf)), in.write(ctx, *buf)
+	defer link.Recycle(message)
+	return wire.InputCost(len(message)), in.write(ctx, message)
 }
 
 // appendItem appends the message of an item. Its error is an *rpcerr.Error.

@@ -2,6 +2,7 @@
 package chunk
 
 import (
+	"bytes"
 	"context"
 	"io"
 
@@ -29,19 +30,29 @@ func SizeWithin(limit int64) int64 {
 // would cost an upload as much as the network does.
 type Item struct {
 	Value   codec.Value
-	Segment *Segment // holds Value; nil if that is not pooled
+	Segment []byte // holds Value; nil if that is not pooled
 }
 
 // Copy returns a copy of data as a CBOR byte string.
 func Copy(data []byte) Item {
 	head := wire.ByteStringHead(len(data))
-	segment := NewSegment(len(head) + len(data))
-	return Item{codec.Raw(codec.CBOR{}, bulk.Append(append(segment.Buffer(), head...), data)), segment}
+	data, segment := Join(head, data)
+	return Item{codec.Raw(codec.CBOR{}, data), segment}
+}
+
+// Join returns a copy of head and data. It is also the segment, unless it has too few or too many bytes to pool.
+func Join(head, data []byte) (joined, segment []byte) {
+	size := len(head) + len(data)
+	if size <= bulk.Small || size > bulk.SegmentSize {
+		return bulk.Append(bytes.Clone(head), data), nil
+	}
+	segment = append(append(bulk.Get(size), head...), data...)
+	return segment, segment
 }
 
 // Free empties c and recycles its memory. Calling it is optional.
 func (c *Item) Free() {
-	c.Segment.free()
+	bulk.Put(c.Segment)
 	*c = Item{}
 }
 
