@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,9 +30,30 @@ var congestionSection = versus("congestion",
 			task: func(s settings) task {
 				return task{Operation: burstExperiment, Size: 50_000, Span: s.span, WarmUp: builtIn}
 			},
-			figures: []figure{{"recovery, ms", func(s sample) float64 { return micros(s.Elapsed) / 1000 }}},
+			figures: []figure{{"recovery, ms", elapsedMillis}},
+		},
+		overloadedLink(1.2),
+		overloadedLink(3),
+		{
+			name: "2 MB result beside 3 of 100 kB", link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
+			task: func(settings) task {
+				return task{Operation: amongExperiment, Size: 2_000_000, Callers: 3, WarmUp: builtIn}
+			},
+			figures: []figure{{"time, ms", elapsedMillis}},
 		},
 	}).inLinkRounds()
+
+func elapsedMillis(s sample) float64 { return micros(s.Elapsed) / 1000 }
+
+func overloadedLink(load float64) matchup {
+	return matchup{
+		name: fmt.Sprintf("%g × capacity", load), link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
+		task: func(s settings) task {
+			return task{Operation: saturateExperiment, Size: 100_000, Load: load, Span: s.span, WarmUp: builtIn}
+		},
+		figures: []figure{{"successful, % of capacity", func(s sample) float64 { return 100 * s.Share }}},
+	}
+}
 
 // callBesideStreams measures one caller's small calls while each of the task's callers reads an endless
 // stream. The streams start half a span earlier, to fill the link.
@@ -78,39 +100,97 @@ const (
 	recoverySpans = 10
 )
 
+// An openLoop starts calls at a multiple of slowLink's capacity, whether or not earlier ones have ended. Each times out
+// after the task's span.
+type openLoop struct {
+	task
+	fetch operation
+	calls sync.WaitGroup
+}
+
+func newOpenLoop(ctx context.Context, s service, t task) (*openLoop, error) {
+	l := &openLoop{task: t, fetch: fetching(s, t.Size)}
+	return l, l.fetch(ctx) // waits for what is left of the previous round
+}
+
+// run starts calls until end is closed. A failure is what the experiments are about, and no error.
+func (l *openLoop) run(ctx context.Context, load float64, end <-chan struct{}, succeeded func()) {
+	perSecond := load * float64(slowLink.bytesPerSecond()) / float64(l.Size)
+	tick := time.NewTicker(time.Duration(float64(time.Second) / perSecond))
+	defer tick.Stop()
+	for {
+		l.calls.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, l.Span)
+			defer cancel()
+			if l.fetch(ctx) == nil {
+				succeeded()
+			}
+		})
+		select {
+		case <-tick.C:
+		case <-end:
+			return
+		}
+	}
+}
+
 // recoverFromBurst requests results at twice slowLink's capacity, and then at 80% of it. The sample's
 // Elapsed is the time from the end of the burst until a later call has succeeded, or else recoverySpans.
 func recoverFromBurst(ctx context.Context, s service, t task) (sample, error) {
-	fetch := fetching(s, t.Size)
-	if err := fetch(ctx); err != nil { // waits for what is left of the previous round
+	l, err := newOpenLoop(ctx, s, t)
+	if err != nil {
 		return sample{}, err
 	}
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	// load starts calls until end is closed. A failure is what the experiment is about, and no error.
-	load := func(utilization float64, end <-chan struct{}, succeeded func()) {
-		perSecond := utilization * float64(slowLink.bytesPerSecond()) / float64(t.Size)
-		tick := time.NewTicker(time.Duration(float64(time.Second) / perSecond))
-		defer tick.Stop()
-		for {
-			calls.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, t.Span)
-				defer cancel()
-				if fetch(ctx) == nil {
-					succeeded()
-				}
-			})
-			select {
-			case <-tick.C:
-			case <-end:
-				return
-			}
-		}
-	}
-	load(2, after(burstSpans*t.Span), func() {})
+	defer l.calls.Wait()
+	l.run(ctx, 2, after(burstSpans*t.Span), func() {})
 	start := time.Now()
 	recovery, recovered := context.WithTimeout(ctx, recoverySpans*t.Span)
 	defer recovered()
-	load(0.8, recovery.Done(), recovered)
+	l.run(ctx, 0.8, recovery.Done(), recovered)
 	return sample{Elapsed: time.Since(start)}, ctx.Err()
+}
+
+// saturationSpans is how long saturate lets the backlog build up, and then how long it measures.
+const saturationSpans = 6
+
+// saturate requests results at the task's Load. The sample's Share is the part of slowLink's capacity that successful
+// calls use.
+func saturate(ctx context.Context, s service, t task) (sample, error) {
+	l, err := newOpenLoop(ctx, s, t)
+	if err != nil {
+		return sample{}, err
+	}
+	defer l.calls.Wait()
+	var successes atomic.Int64
+	count := func() { successes.Add(1) }
+	span := saturationSpans * t.Span
+	l.run(ctx, t.Load, after(span), count)
+	successes.Store(0)
+	l.run(ctx, t.Load, after(span), count)
+	bytes := float64(successes.Load()) * float64(t.Size)
+	return sample{Elapsed: span, Share: bytes / span.Seconds() / float64(slowLink.bytesPerSecond())}, ctx.Err()
+}
+
+// fetchAmongOthers times one result, while each of the task's callers keeps fetching a twentieth of its size.
+func fetchAmongOthers(ctx context.Context, s service, t task) (sample, error) {
+	smaller := fetching(s, t.Size/20)
+	if err := smaller(ctx); err != nil { // waits for what is left of the previous round
+		return sample{}, err
+	}
+	var done atomic.Bool
+	var others sync.WaitGroup
+	errs := make([]error, t.Callers)
+	for i := range errs {
+		others.Go(func() {
+			for errs[i] == nil && !done.Load() {
+				errs[i] = smaller(ctx)
+			}
+		})
+	}
+	start := time.Now()
+	err := fetching(s, t.Size)(ctx)
+	elapsed := time.Since(start)
+	done.Store(true)
+	others.Wait()
+	return sample{Elapsed: elapsed}, errors.Join(err, errors.Join(errs...))
 }

@@ -31,6 +31,8 @@ const (
 	intermediateExperiment = "intermediate"    // the same between two servers
 	besideExperiment       = "beside streams"  // see callBesideStreams
 	burstExperiment        = "burst"           // see recoverFromBurst
+	saturateExperiment     = "saturate"        // see saturate
+	amongExperiment        = "among others"    // see fetchAmongOthers
 	idleExperiment         = "idle connection" // see idleConnections
 )
 
@@ -58,8 +60,10 @@ func serviceExperiments(s service) map[string]experiment {
 				return arrived(n, t.Size, err)
 			})
 		},
-		besideExperiment: func(ctx context.Context, t task) (sample, error) { return callBesideStreams(ctx, s, t) },
-		burstExperiment:  func(ctx context.Context, t task) (sample, error) { return recoverFromBurst(ctx, s, t) },
+		besideExperiment:   func(ctx context.Context, t task) (sample, error) { return callBesideStreams(ctx, s, t) },
+		burstExperiment:    func(ctx context.Context, t task) (sample, error) { return recoverFromBurst(ctx, s, t) },
+		saturateExperiment: func(ctx context.Context, t task) (sample, error) { return saturate(ctx, s, t) },
+		amongExperiment:    func(ctx context.Context, t task) (sample, error) { return fetchAmongOthers(ctx, s, t) },
 	}
 }
 

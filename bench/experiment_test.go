@@ -17,6 +17,8 @@ func TestExperiments(t *testing.T) {
 		{Operation: resultExperiment, Size: 1 << 17},
 		{Operation: besideExperiment, Size: smallItem, Callers: 2},
 		{Operation: burstExperiment, Size: 1000},
+		{Operation: saturateExperiment, Size: 1000, Load: 1},
+		{Operation: amongExperiment, Size: 1 << 17, Callers: 2},
 		{Operation: idleExperiment, Size: idleEcho, Callers: 2},
 	}
 	for _, c := range []contender{mpregCBORService, mpregJSONService, grpcDefaultService, grpcTunedService, mpregStubs, gatewayStubs} {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
 )
@@ -248,6 +249,35 @@ func TestCallerReadsEnd(t *testing.T) {
 				<-ended
 				caller.Wait()
 			})
+		}
+	}
+}
+
+// A caller whose context ends in the middle of a frame leaves the rest of that to the next reader.
+func TestInterruptedCallerRead(t *testing.T) {
+	for _, size := range []int{200, 4 << 10, 32 << 10, 60 << 10} {
+		server, peer := newHost(t, link.Config{PingInterval: -1, MayPark: func() bool { return true }}, false).peer(t, false)
+		if _, callerReads := server.FastPaths(); !callerReads {
+			t.Skip("callers do not read on this system")
+		}
+		messages := newInbox()
+		serve(t, server, messages)
+		payload := bytes.Repeat([]byte{'x'}, size)
+		frame := binary.BigEndian.AppendUint16([]byte{0x82, 0xfe}, uint16(size))
+		frame = append(append(frame, 0, 0, 0, 0), payload...) // masked with zeros
+		write := func(data []byte) {
+			_, err := peer.NetConn().Write(data)
+			check(t, err)
+		}
+		for server.ReadByCallers() < 3 { // the read loop parks only now and then
+			write(frame[:size/2])
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			server.ReadUntil(ctx, nil)
+			cancel()
+			write(frame[size/2:])
+			if got := messages.next(t); got.Data != string(payload) {
+				t.Fatalf("%d bytes arrived as %v", size, got)
+			}
 		}
 	}
 }

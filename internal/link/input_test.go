@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 )
 
-// TestSplitReads splits a sequence of websocket frames at arbitrary points. The fast path and
-// the websocket library must both stop at frame boundaries.
+// TestSplitReads splits a sequence of websocket frames at arbitrary points. The reader must
+// resume at each.
 func TestSplitReads(t *testing.T) {
 	h := newHost(t, link.Config{Compression: true}, true)
 	rapid.Check(t, func(rt *rapid.T) {

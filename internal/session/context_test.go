@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -87,4 +88,23 @@ func TestContextInterrupter(t *testing.T) {
 			t.Errorf("%s: %d interrupts, want %d", order, calls, want)
 		}
 	}
+}
+
+// A function may derive a context for each item of a batch, and end them in any order.
+func TestContextForgetsEndedChildren(t *testing.T) {
+	c := &requestContext{values: t.Context()}
+	kept, cancel := context.WithCancel(c)
+	defer cancel()
+	cancels := make([]context.CancelFunc, 1000)
+	for i := range cancels {
+		_, cancels[i] = context.WithCancel(c)
+	}
+	for _, i := range rand.Perm(len(cancels)) {
+		cancels[i]()
+	}
+	if len(c.after) != 1 {
+		t.Errorf("%d children are left, want 1", len(c.after))
+	}
+	c.cancel(context.Canceled, nil)
+	<-kept.Done()
 }

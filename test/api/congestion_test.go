@@ -45,6 +45,10 @@ func congestedNode(t *testing.T) mpreg.DialFunc {
 		mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxQueueBytes = 1 << 20 }),
 		mpregtest.Setup(func(_ int, s *mpreg.Server) error {
 			s.MustRegister("store", func(string) {})
+			s.MustRegister("time left", func(ctx context.Context, _ string) time.Duration {
+				deadline, _ := ctx.Deadline()
+				return time.Until(deadline)
+			})
 			return s.Register("fetch", func(size int) string { return text[:size] })
 		}))
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -208,5 +212,51 @@ func TestSlowCallsKeepTheirOrder(t *testing.T) {
 			})
 		}
 		callers.Wait()
+	})
+}
+
+// A result that exceeds the queue arrives although smaller ones never let that become empty.
+func TestLargeResultBesideSmallerOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fetch := transferKinds["results"](t, congestedNode(t))
+		var done atomic.Bool
+		var others sync.WaitGroup
+		for range 3 {
+			others.Go(func() {
+				for !done.Load() {
+					if !fetch(200_000, 3*time.Second) {
+						t.Error("a smaller result has timed out")
+					}
+				}
+			})
+		}
+		testkit.Pass(time.Second)
+		if !fetch(3<<20, 15*time.Second) { // with a quarter of the link it takes 10 s
+			t.Error("the large result has timed out")
+		}
+		done.Store(true)
+		others.Wait()
+	})
+}
+
+// In both protocols, the time that a large request takes to arrive counts against its timeout.
+func TestTransitCountsAgainstTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dial, text := congestedNode(t), strings.Repeat("x", 2*congestedRate)
+		left, err := mpreg.Call[time.Duration](t.Context(), congestedClient(t, dial).With(mpreg.Timeout(10*time.Second)), "time left", text)
+		testkit.Must(t, err)
+
+		ws, response, err := (&websocket.Dialer{NetDialContext: dial}).DialContext(t.Context(), "ws://node-0", nil)
+		testkit.Must(t, err)
+		testkit.Must(t, response.Body.Close())
+		defer ws.Close()
+		testkit.Must(t, ws.WriteMessage(websocket.TextMessage,
+			[]byte(`{"role":"rpc","u":"1","timeout_ms":10000,"cmds":[{"name":"left","fun":"time left","args":["`+text+`"]}]}`)))
+		var inJSON struct{ R struct{ Left time.Duration } }
+		testkit.Must(t, ws.ReadJSON(&inJSON))
+
+		if left.Round(time.Second) != 8*time.Second || inJSON.R.Left.Round(time.Second) != 8*time.Second {
+			t.Errorf("the function has %v in frames and %v in JSON, want 8 s", left, inJSON.R.Left)
+		}
 	})
 }

@@ -1,6 +1,9 @@
 package conformance_test
 
 import (
+	"strconv"
+	"strings"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
@@ -59,5 +62,19 @@ func largeResultOfOthers(c *cell) {
 	p = c.newProbe()
 	for range 3 { // all must run at once
 		c.startRunning(call("block-then-fill", p.key, 1), p)
+	}
+}
+
+// mixedSizes has results that are inlined, pooled and chunked, whose memory others reuse.
+func mixedSizes(c *cell) {
+	sizes := []int{3, 5 << 10, 40 << 10, 70 << 10, 200 << 10}
+	for _, letter := range []string{"a", "b"} {
+		requests := make([]pending, len(sizes))
+		for i, size := range sizes {
+			requests[i] = c.start(call("repeat", letter+strconv.Itoa(i), size/2))
+		}
+		for i, size := range sizes {
+			c.wantResult(c.await(requests[i]), strings.Repeat(letter+strconv.Itoa(i), size/2))
+		}
 	}
 }

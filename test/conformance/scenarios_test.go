@@ -132,6 +132,7 @@ var scenarios = []scenario{
 	{"isolation/blocked", blockedFunction, "A fast function that starts to block does not block other calls."},
 	{"isolation/queue", queueFilledByOthers, "A caller that fills a function's queue does not keep another caller out."},
 	{"isolation/large-result", largeResultOfOthers, "One caller's large result does not throttle another's calls."},
+	{"isolation/sizes", mixedSizes, "Concurrent results of any size arrive whole."},
 
 	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},
 	{"access/denied", accessDenied, "A function outside the access file is not executed."},

@@ -205,3 +205,15 @@ func TestItemOverLimit(t *testing.T) {
 	e := p.rejected(7, mpreg.ResourceExhausted)
 	check(int(e.Code), e.WireDetails())
 }
+
+// An ack counts although it arrives while its request is still being decoded.
+func TestEarlyAck(t *testing.T) {
+	ws := testkit.Dial(t, streaming(t, new(atomic.Int64)).URL(), websocket.Dialer{})
+	padding := strings.Repeat(" ", 1<<20)
+	for _, u := range []string{"1", "2", "3"} {
+		ws.Send(`{"role":"rpc","u":"` + u + `","stream":true,"window":1,` + padding + `"cmds":[{"name":"c","fun":"count","args":[3]}]}`)
+		if got := said(ws, `{"role":"ack","u":"`+u+`","n":2}`); len(got) != 4 {
+			t.Errorf("got %q, want three items and the response", got)
+		}
+	}
+}
