@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"slices"
+	"strings"
 )
 
 // result holds the measurements of a contender.
@@ -19,13 +20,28 @@ func contenderSection(name string, list []contender, tasks func(settings) []task
 	}
 	s.run = func(ctx context.Context, set settings, rows []string) ([]table, error) {
 		chosen := slices.DeleteFunc(slices.Clone(list), func(c contender) bool { return !slices.Contains(rows, c.name) })
-		results, err := runContenders(ctx, set, name, chosen, tasks(set))
+		results, err := runContenders(ctx, set, name, withOtherBuild(chosen, set.otherBuild), tasks(set))
 		if err != nil {
 			return nil, err
 		}
 		return tables(set, results), nil
 	}
 	return s
+}
+
+// otherBuildLabel names the row that follows a contender, and has its figures in another build.
+const otherBuildLabel = "  the other build"
+
+// withOtherBuild follows each contender of mpreg by its counterpart in another build, if there is one.
+func withOtherBuild(list []contender, program string) (all []contender) {
+	for _, c := range list {
+		all = append(all, c)
+		if program != "" && strings.HasPrefix(c.name, "mpreg") {
+			c.program = program
+			all = append(all, c)
+		}
+	}
+	return all
 }
 
 // runContenders starts the processes of a section's contenders, runs the tasks in interleaved
@@ -44,6 +60,9 @@ func runContenders(ctx context.Context, set settings, section string, list []con
 			return nil, err
 		}
 		open, runs = append(open, m), append(runs, m)
+		if c.program != "" {
+			c.name = otherBuildLabel
+		}
 		results = append(results, &result{contender: c, series: make([]series, len(tasks))})
 	}
 	var probes []probe

@@ -16,9 +16,8 @@ func raceTables(name string, races []race) []table {
 		ratios.add(r.ratioCells(r.name, subjectRole)...)
 		costs.add(r.costCells(r.name, subjectRole)...)
 		if r.samples(cborSubject, otherBuildRole) != nil || r.samples(jsonSubject, otherBuildRole) != nil {
-			const label = "  the other build"
-			ratios.add(r.ratioCells(label, otherBuildRole)...)
-			costs.add(r.costCells(label, otherBuildRole)...)
+			ratios.add(r.ratioCells(otherBuildLabel, otherBuildRole)...)
+			costs.add(r.costCells(otherBuildLabel, otherBuildRole)...)
 		}
 	}
 	return []table{ratios, costs}
