@@ -62,20 +62,31 @@ func (b *fieldChecker) countChars(field, s string, limit int) {
 
 // present rejects a required field unless ok.
 func (b *fieldChecker) present(field string, ok bool) {
-	switch {
-	case ok:
-	case b.omitsEmpty:
+	if !ok {
+		b.absent(field)
+	}
+}
+
+func (b *fieldChecker) absent(field string) {
+	if b.omitsEmpty {
 		b.fail(field, "is missing or empty")
-	default:
+	} else {
 		b.fail(field, "is empty")
 	}
 }
 
 // between checks that n is in [least, most].
 func (b *fieldChecker) between(field string, n, least, most int64) {
+	if n < least || n > most {
+		b.outside(field, n, least, most)
+	}
+}
+
+// outside is the rare part of between, which is inlined.
+func (b *fieldChecker) outside(field string, n, least, most int64) {
 	if n < least {
 		b.fail(field, "must be at least %d", least)
-	} else if n > most {
+	} else {
 		b.fail(field, "must be at most %d", most)
 	}
 }
