@@ -91,6 +91,7 @@ linters:
           allow:
             - github.com/mpreg/mpreg/codec
             - github.com/mpreg/mpreg/internal/bulk
+            - github.com/mpreg/mpreg/internal/cborhead
             - github.com/mpreg/mpreg/internal/hook/protohook
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/nearest
@@ -114,6 +115,7 @@ linters:
           allow:
             - github.com/mpreg/mpreg/codec
             - github.com/mpreg/mpreg/internal/bulk
+            - github.com/mpreg/mpreg/internal/cborhead
             - github.com/mpreg/mpreg/internal/jsontext
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/rpcerr
@@ -156,6 +158,7 @@ linters:
             - "!$test"
           allow:
             - github.com/mpreg/mpreg/codec
+            - github.com/mpreg/mpreg/internal/cborhead
             - github.com/mpreg/mpreg/internal/rpcerr
             - github.com/mpreg/mpreg/internal/wire
             - github.com/mpreg/mpreg/internal/plan
@@ -163,7 +166,7 @@ linters:
             - github.com/mpreg/mpreg/internal/route
           deny:
             - pkg: github.com/mpreg/mpreg
-              desc: "plan, gossip and route may import wire, rpcerr and codec only"
+              desc: "plan, gossip and route may import wire, rpcerr, codec and cborhead only"
             - pkg: net$
               desc: "plan, gossip and route do no I/O"
             - pkg: net/http

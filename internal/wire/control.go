@@ -7,7 +7,7 @@ type Cancel struct {
 	U string `json:"u"`
 }
 
-func (c *Cancel) check(b *fieldChecker) { b.requestID("u", c.U) }
+func (c *Cancel) check(b *fieldChecker) { b.requestID(c.U) }
 
 // DecodeCancel decodes and validates a "cancel" message. Errors are of type *rpcerr.Error.
 func DecodeCancel(data []byte) (*Cancel, error) { return decodeAndValidate[Cancel](data) }
@@ -24,7 +24,7 @@ type Auth struct {
 }
 
 func (a *Auth) check(b *fieldChecker) {
-	b.requestID("u", a.U)
+	b.requestID(a.U)
 	b.present("token", a.Token != "")
 	b.chars("token", a.Token, maxToken)
 }

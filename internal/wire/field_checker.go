@@ -99,9 +99,9 @@ func (b *fieldChecker) millis(field string, ms float64) {
 }
 
 // requestID checks the ID of a JSON request.
-func (b *fieldChecker) requestID(field, s string) {
-	b.present(field, s != "")
-	b.atMost(field, len(s), MaxID, "bytes")
+func (b *fieldChecker) requestID(u string) {
+	b.present("u", u != "")
+	b.atMost("u", len(u), MaxID, "bytes")
 }
 
 // name checks that s has 1 to MaxName characters.
