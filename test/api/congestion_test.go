@@ -258,5 +258,13 @@ func TestTransitCountsAgainstTimeout(t *testing.T) {
 		if left.Round(time.Second) != 8*time.Second || inJSON.R.Left.Round(time.Second) != 8*time.Second {
 			t.Errorf("the function has %v in frames and %v in JSON, want 8 s", left, inJSON.R.Left)
 		}
+
+		testkit.Must(t, ws.WriteMessage(websocket.TextMessage,
+			[]byte(`{"role":"rpc","u":"2","timeout_ms":1000,"cmds":[{"name":"left","fun":"time left","args":["`+text+`"]}]}`)))
+		_, expired, err := ws.ReadMessage()
+		testkit.Must(t, err)
+		if !strings.Contains(string(expired), `"code":1007`) || !strings.Contains(string(expired), `"executed":"no"`) {
+			t.Errorf("a request that has expired on its way got %s", expired)
+		}
 	})
 }
