@@ -177,7 +177,7 @@ func isCodecName(name string) bool {
 // toValidUTF8 replaces invalid UTF-8 with U+FFFD, as in JSON messages, so that any string
 // can be sent.
 func toValidUTF8(s string) string {
-	if utf8.ValidString(s) {
+	if isASCII(s) || utf8.ValidString(s) {
 		return s
 	}
 	return strings.ToValidUTF8(s, "\uFFFD")
