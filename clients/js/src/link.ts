@@ -3,7 +3,7 @@ import { codes, MpregError, messageOf, notExecuted } from "./errors.js";
 import { after, Deferred, withTimeout } from "./events.js";
 import { Keepalive } from "./keepalive.js";
 import { decodeMessage, encodeMessage, payloadSize } from "./messages.js";
-import { openSocket, redact } from "./socket.js";
+import { openSocket, redact, socketListener } from "./socket.js";
 import { Writer } from "./writer.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Config, Target } from "./config.js";
@@ -93,12 +93,13 @@ export class Link {
     this.#writer = new Writer(socket);
     if (socket.ws.protocol === "mpreg.cbor") this.cbor = config.cbor;
     if (target.token) this.credentials = new Credentials(target.token, config, (token) => this.control("auth", { role: "auth", token }));
-    socket.ws.onmessage = (event) => this.#receive(event.data as string | ArrayBuffer);
-    socket.ws.onclose = ({ code, reason }) => {
+    socket.ws.onmessage = socketListener(url, (event: MessageEvent) => this.#receive(event.data as string | ArrayBuffer));
+    socket.ws.onclose = socketListener(url, ({ code, reason }: CloseEvent) => {
+      if (this.state === "closed") return; // while the event was deferred
       // A drained node has started none of the requests that it has not responded to.
       const executed = code === 1001 && reason === "drained" ? "no" : "maybe";
       this.#end(`the connection to ${redact(url)} was lost${reason ? ` (${reason})` : ""}`, executed);
-    };
+    });
   }
 
   /** False once the socket is closing, which can be long before it reports that it is closed. */

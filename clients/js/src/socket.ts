@@ -69,6 +69,15 @@ export async function openSocket(url: string, options: SocketOptions): Promise<S
   }
 }
 
+/**
+ * Adapts a listener of a socket's events, and keeps their order. Bun 1.3.11 can corrupt the TLS stream that it is reading
+ * if a listener uses a socket meanwhile, so there the listener runs after the read.
+ */
+export function socketListener<E>(url: string, listener: (event: E) => void): (event: E) => void {
+  if (!("Bun" in globalThis) || !/^(wss|https):/i.test(url)) return listener;
+  return (event) => void setImmediate(listener, event);
+}
+
 /** Loads the WebSocket implementation, which Node.js does on first use. openSocket reports any failure. */
 export async function preloadWebSocket(): Promise<void> {
   if (!globalThis.WebSocket) await loadWsPackage().catch(() => {});
