@@ -2,6 +2,7 @@ package mpreg_test
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -129,5 +130,26 @@ func TestStatusRetries(t *testing.T) {
 	}
 	if got := nodes[0].Status(); got.Retries != 1 || got.RetryBudget != 99 {
 		t.Errorf("%d retries, %d left", got.Retries, got.RetryBudget)
+	}
+}
+
+// TestStatusWhileLinksOpen lets the race detector check that the status may count links that are still opening.
+func TestStatusWhileLinksOpen(t *testing.T) {
+	const clients = 20
+	s := nodetest.Serve(t, mpreg.Config{})
+	ctx, cancel := context.WithCancel(t.Context())
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	defer cancel()
+	polling.Go(func() {
+		for ctx.Err() == nil {
+			s.Status()
+		}
+	})
+	for range clients {
+		fine(t, nodetest.Connect(t, s.URL()))
+	}
+	if got := s.Status().LinkKinds; got != (mpreg.LinkCounts{Clients: clients}) {
+		t.Errorf("links: %+v", got)
 	}
 }
