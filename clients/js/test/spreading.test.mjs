@@ -20,9 +20,13 @@ async function respondingNode(t, respond, options) {
   return node;
 }
 
-/** Returns the distinct results of one call by each client. */
+/**
+ * Returns the distinct results of one call by each client. They call in turn: a stall makes a dial try every node, and
+ * one node could then win the dials of all clients.
+ */
 async function results(clusters) {
-  const all = await Promise.all(clusters.map((cluster) => cluster.with({ idempotent: true }).call("f")));
+  const all = [];
+  for (const cluster of clusters) all.push(await cluster.with({ idempotent: true }).call("f"));
   return [...new Set(all)].sort();
 }
 

@@ -18,7 +18,8 @@ class FailoverTest(AsyncCase):
         await asyncio.gather(*(cluster.call("f") for cluster in clusters))
         self.assertEqual([len(node.received()) for node in nodes], [CLIENTS, 0, 0])
         nodes[0].stop()
-        await asyncio.gather(*(cluster.options(idempotent=True).call("f") for cluster in clusters))
+        for cluster in clusters:  # in turn, because after a stall one node could win the dials of all clients
+            await cluster.options(idempotent=True).call("f")
         self.assertTrue(nodes[1].received() and nodes[2].received())
 
     def resolve_to(self, *ports):
