@@ -112,7 +112,9 @@ func (b *fieldChecker) name(field, s string) {
 
 // names checks a list of at most limit names.
 func (b *fieldChecker) names(field string, list []string, limit int) {
-	b.strings(field, list, limit, MaxName)
+	if len(list) > 0 { // most are empty, and this much is inlined
+		b.strings(field, list, limit, MaxName)
+	}
 }
 
 // strings checks a list of at most limit strings, each of 1 to maxChars characters.
