@@ -28,6 +28,8 @@ type Machine struct {
 	lost  lostNodes
 	load  uint64
 
+	stalls stalls
+
 	earlyReports  map[string]*suspicion    // reports about unknown nodes, by subject
 	confirmations map[string]*confirmation // pending, by the metadata's owner
 	timers        timerHeap

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/observe"
@@ -86,6 +87,20 @@ func WithLameDuckEnd(ctx context.Context, end <-chan struct{}) context.Context {
 func (s *State) LameDuckEnd() <-chan struct{} {
 	end, _ := s.base.Value(lameDuckEndKey{}).(<-chan struct{})
 	return end
+}
+
+type spreadTimeKey struct{}
+
+// WithSpreadTime returns a context for Start that changes the time over which clients move to a new node. Tests with
+// clients in other processes cannot use a fake clock.
+func WithSpreadTime(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, spreadTimeKey{}, d)
+}
+
+// SpreadTime returns the duration of [WithSpreadTime], or 0.
+func (s *State) SpreadTime() time.Duration {
+	d, _ := s.base.Value(spreadTimeKey{}).(time.Duration)
+	return d
 }
 
 // Context returns the parent of all request contexts.

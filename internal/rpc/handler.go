@@ -108,6 +108,12 @@ func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 		} else {
 			p.owner.Others(urls)
 		}
+	case wire.KindMove:
+		if m, err := wire.DecodeMove(body); err != nil {
+			p.rejectMalformed(err)
+		} else {
+			p.owner.Move(m)
+		}
 	default:
 		if head.Flags&wire.FlagIgnorable == 0 {
 			p.SendError(head.ID, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "unknown frame kind: %v", head.Kind))

@@ -93,6 +93,12 @@ func FuzzOthers(f *testing.F) {
 		func(f *wire.Frame, _ wire.FrameHeader, urls []string) error { f.Others(urls); return nil })
 }
 
+func FuzzMove(f *testing.F) {
+	fuzzFrames(f, "frame_move.json",
+		func(_ wire.FrameHeader, body []byte) (*wire.Move, error) { return wire.DecodeMove(body) },
+		func(f *wire.Frame, _ wire.FrameHeader, m *wire.Move) error { f.Move(m); return nil })
+}
+
 // FuzzStreamFrames covers the frames of streams in both directions. They are too simple for a target each.
 func FuzzStreamFrames(f *testing.F) {
 	seedFrames(f, "frame_item.json")

@@ -44,6 +44,7 @@ func TestConfigFromEnv(t *testing.T) {
 		"MPREG_NAME":                   "n1",
 		"MPREG_CLUSTER_ID":             "c1",
 		"MPREG_RESOURCES":              "gpu,dataset v2",
+		"MPREG_PREFER":                 "zone=a",
 		"MPREG_PEERS":                  "ws://a:1,wss://b/mpreg",
 		"MPREG_ADVERTISED_URLS":        "wss://me.example/x",
 		"MPREG_ALLOWED_ORIGINS":        "https://app.example.com,*",
@@ -84,6 +85,7 @@ func TestConfigFromEnv(t *testing.T) {
 	want := mpreg.Config{
 		Host: "0.0.0.0", Port: 7000, Name: "n1", ClusterID: "c1",
 		Resources:      []string{"gpu", "dataset v2"},
+		Prefer:         []string{"zone=a"},
 		Peers:          []string{"ws://a:1", "wss://b/mpreg"},
 		AdvertisedURLs: []string{"wss://me.example/x"},
 		AllowedOrigins: []string{"https://app.example.com", "*"},

@@ -45,7 +45,7 @@ func runCell(t *testing.T, s scenario, shared *cluster, send sendFunc) {
 
 // ownCluster moves the cell to a new cluster, for scenarios that configure or break it.
 func (c *cell) ownCluster(cfg mpreg.Config, opts ...mpreg.ServerOption) {
-	c.cluster = startCluster(c.T, c.path, settings{cfg, opts})
+	c.cluster = startCluster(c.T, c.path, settings{config: cfg, options: opts})
 	c.connect(c.endpoint(callerToken))
 }
 

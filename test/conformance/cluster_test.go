@@ -43,8 +43,9 @@ type cluster struct {
 
 // settings apply to the entry node, in addition to those of the profile.
 type settings struct {
-	config  mpreg.Config
-	options []mpreg.ServerOption
+	config   mpreg.Config
+	options  []mpreg.ServerOption
+	pausable bool // see network.pause
 }
 
 func startCluster(t *testing.T, p path, s settings) *cluster {
@@ -96,6 +97,7 @@ func (c *cluster) startNode(s settings, withFunctions bool) *node {
 		opts = append(c.accessFile.Options(testkit.Quiet), mpreg.WithToken(nodeToken))
 	}
 	n := newNode(c.owner, cfg, append(opts, s.options...))
+	n.network.pausable = s.pausable
 	if withFunctions {
 		n.register(c.owner, &c.probes)
 	}

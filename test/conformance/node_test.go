@@ -5,12 +5,19 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
+
+// spreadTime is the time over which clients move after a node has joined.
+const spreadTime = time.Second
 
 // A node is a Server on loopback TCP that a scenario can drain or crash.
 type node struct {
@@ -41,7 +48,7 @@ func (n *node) register(t *testing.T, probes *probes) {
 }
 
 func (n *node) serve(t *testing.T) {
-	ctx, stop := context.WithCancel(context.Background())
+	ctx, stop := context.WithCancel(nodestate.WithSpreadTime(context.Background(), spreadTime))
 	served := make(chan error, 1)
 	go func() { served <- n.Serve(ctx) }()
 	n.stop, n.wait = stop, sync.OnceValue(func() error { return <-served })
@@ -74,14 +81,29 @@ func (n *node) crash() {
 // A network tracks the connections that a node accepts and dials, so that it can cut them.
 type network struct {
 	net.Listener
+	refusesAccepts, refusesDials atomic.Bool
+
+	pausable bool         // its connections lack the fast paths of TCP; set before it is used
+	paused   sync.RWMutex // locked during a pause
+
 	mu    sync.Mutex
 	conns []net.Conn
 	isCut bool
 }
 
-func (n *network) Accept() (net.Conn, error) { return n.track(n.Listener.Accept()) }
+func (n *network) Accept() (net.Conn, error) {
+	conn, err := n.Listener.Accept()
+	if err == nil && n.refusesAccepts.Load() {
+		_ = conn.Close() // the server's first read fails
+		return conn, nil
+	}
+	return n.track(conn, err)
+}
 
 func (n *network) dial(ctx context.Context, kind, addr string) (net.Conn, error) {
+	if n.refusesDials.Load() {
+		return nil, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
+	}
 	return n.track(new(net.Dialer).DialContext(ctx, kind, addr))
 }
 
@@ -98,7 +120,29 @@ func (n *network) track(conn net.Conn, err error) (net.Conn, error) {
 	// The kernel would otherwise buffer megabytes of a stream before a slow caller stalls it.
 	_ = conn.(*net.TCPConn).SetWriteBuffer(128 << 10)
 	n.conns = append(n.conns, conn)
+	if n.pausable {
+		return pausableConn{conn, n}, nil
+	}
 	return conn, nil
+}
+
+// pause holds back everything that the node receives. The network must be pausable.
+func (n *network) pause(d time.Duration) {
+	n.paused.Lock()
+	defer n.paused.Unlock()
+	time.Sleep(d)
+}
+
+type pausableConn struct {
+	net.Conn
+	network *network
+}
+
+func (c pausableConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.network.paused.RLock()
+	defer c.network.paused.RUnlock()
+	return n, err
 }
 
 // connections returns all connections so far, oldest first.

@@ -46,6 +46,9 @@ var scenarios = []scenario{
 	{"membership/isolated", isolatedCoordinator, "A wildcard does not pass for complete on a node that has lost all its peers."},
 	{"membership/outage", outageBeforeJoin, "A node that joins later tells an outage from an unknown name."},
 	{"membership/outsider", outsiderAtSeed, "No call runs on a node without credentials at a seed's address."},
+	{"move/cut-off", leavesCutOffNode, "A call that a cut-off node cannot run succeeds through another URL."},
+	{"move/pausing", leavesPausingNode, "A client leaves a node that keeps pausing, and keeps its running calls."},
+	{"move/spread", spreadsAfterJoin, "After a node has joined, clients spread over their URLs without losing a call."},
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
 	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
 
@@ -170,11 +173,11 @@ var exclusions = []exclusion{
 		[]string{local}, "The executor is the coordinator, which has its own scenario.",
 	},
 	{
-		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "deadline/frozen-node", "input-stream/disconnect", "input-stream/lost-coordinator"},
+		[]string{"executed/lost-coordinator", "cancel/disconnect", "drain/failover", "move/*", "deadline/frozen-node", "input-stream/disconnect", "input-stream/lost-coordinator"},
 		[]string{"in-process", "client-for"}, "The caller is part of the coordinator.",
 	},
 	{
-		[]string{"drain/failover", "deadline/frozen-node"},
+		[]string{"drain/failover", "deadline/frozen-node", "move/*"},
 		[]string{"websocket", "http"}, "Failover and local timeouts are features of client libraries.",
 	},
 	{
@@ -206,10 +209,11 @@ var exclusions = []exclusion{
 		[]string{"go-cbor", "client-for", stubsCaller, "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
+	{[]string{"move/pausing", "move/spread"}, []string{"cli"}, "The caller connects again for each request."},
 	{[]string{"membership/isolated"}, []string{remote}, "The executor is a peer of the coordinator."},
 	{[]string{"membership/outage", "membership/outsider"}, []string{worker, pythonWorker, javascriptWorker}, "The function has no executor."},
 	{
-		[]string{"availability/*"},
+		[]string{"availability/*", "move/*"},
 		[]string{local, worker, pythonWorker, javascriptWorker}, "The scenario is about calls between nodes.",
 	},
 	{

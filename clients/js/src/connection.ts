@@ -1,4 +1,4 @@
-import { dial } from "./dial.js";
+import { dial, dialBetter } from "./dial.js";
 import { clientClosed } from "./errors.js";
 import { after, backoff } from "./events.js";
 import { URLOrder } from "./order.js";
@@ -7,6 +7,7 @@ import type { Config } from "./config.js";
 import type { MpregError } from "./errors.js";
 import type { Cancel } from "./events.js";
 import type { Link, LinkListener } from "./link.js";
+import type { Incoming } from "./protocol.js";
 
 /** Someone who needs a link. */
 export interface Waiter {
@@ -44,6 +45,7 @@ export class Connection {
   readonly #order = new URLOrder();
   #dialedAt = -Infinity;
   #failures = 0; // consecutive failed dials and short-lived links
+  #moving = false; // it looks for a better node
   #lastID = 0;
 
   constructor(config: Config) {
@@ -139,11 +141,29 @@ export class Connection {
     this.dialError = undefined;
     link.listener = {
       changed: () => this.#linkChanged(link),
-      message: (_, message, size) => this.workers?.message(link, message, size),
+      message: (_, message, size) => {
+        if (message.role === "move") void this.#follow(link, message);
+        else this.workers?.message(link, message, size);
+      },
     };
     const waiters = [...this.#waiters];
     this.#waiters.clear();
     for (const waiter of waiters) waiter.connected(link);
+  }
+
+  /** Follows a node's advice to look for a better one. The link serves until there is one. Workers do not move. */
+  async #follow(link: Link, move: Incoming): Promise<void> {
+    if (move.home) this.#order.home = move.home;
+    const mayMove = () => this.current() === link && !this.workers;
+    if (!move.condition || this.#moving || !mayMove()) return;
+    this.#moving = true;
+    const better = await dialBetter(this.config, this.#order, link, move, this.closing).catch(() => undefined);
+    this.#moving = false;
+    if (!better) return;
+    if (!mayMove()) return better.close("the link is no longer needed");
+    this.#order.connected([better.url]);
+    this.#adopt(better);
+    link.retire("another node serves the client better");
   }
 
   #linkChanged(link: Link): void {

@@ -1,12 +1,13 @@
 import { codes, messageOf, notExecuted } from "./errors.js";
 import { after, backoff, Deferred, onAbort } from "./events.js";
 import { Link } from "./link.js";
-import { shufflingLookup } from "./order.js";
+import { shuffled, shufflingLookup } from "./order.js";
 import { preloadWebSocket, redact } from "./socket.js";
 import type { Config, Target } from "./config.js";
 import type { MpregError } from "./errors.js";
 import type { Cancel } from "./events.js";
 import type { URLOrder } from "./order.js";
+import type { Incoming } from "./protocol.js";
 
 const dialStagger = 250;
 
@@ -38,7 +39,7 @@ export async function dial(config: Config, order: URLOrder, signal: AbortSignal)
 
   async function attempt(url: string, count: number): Promise<void> {
     try {
-      const link = await Link.open(url, target, config, finished.signal, lookup);
+      const link = await Link.open(url, target, config, finished.signal, { lookup, mobility: order.subprotocol(url, urls) });
       if (finished.signal.aborted) link.close("another node responded first");
       else winner.resolve(link);
       finished.abort();
@@ -62,6 +63,21 @@ export async function dial(config: Config, order: URLOrder, signal: AbortSignal)
     cancelStagger?.();
     for (const cleanup of cleanups) cleanup();
   }
+}
+
+/** Returns a link to a node that meets the condition of a move message, if it finds one. */
+export async function dialBetter(config: Config, order: URLOrder, current: Link, move: Incoming, signal: AbortSignal): Promise<Link | undefined> {
+  const { condition, dials = 0 } = move;
+  const target = await readTarget(config);
+  const lookup = await shufflingLookup();
+  const others = shuffled(target.urls.filter((url) => url !== current.url)).slice(0, dials);
+  for (const url of others.length > 0 ? others : Array<string>(dials).fill(current.url)) { // a sole URL may lead to another node each time
+    if (current.state !== "active") break;
+    const mobility = order.subprotocol(url, target.urls, condition);
+    const link = await Link.open(url, target, config, signal, { lookup, mobility }).catch(() => undefined);
+    if (link) return link;
+  }
+  return undefined;
 }
 
 async function readTarget(config: Config): Promise<Target> {

@@ -24,6 +24,12 @@ import type { Socket } from "./socket.js";
  */
 export type LinkState = "connecting" | "active" | "retired" | "closed";
 
+interface OpenOptions {
+  lookup?: AddressLookup;
+  /** The subprotocol of a client that follows move messages. */
+  mobility?: string;
+}
+
 export interface LinkListener {
   /** The link has become retired or closed. */
   changed(link: Link): void;
@@ -68,9 +74,10 @@ export class Link {
   #announcedBytes?: number; // the size of the next message if it is large; undefined unless the node reports progress
 
   /** Connects and authenticates, or throws an MpregError. */
-  static async open(url: string, target: Target, config: Config, signal: AbortSignal, lookup?: AddressLookup): Promise<Link> {
+  static async open(url: string, target: Target, config: Config, signal: AbortSignal, { lookup, mobility }: OpenOptions = {}): Promise<Link> {
     const start = performance.now();
     const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
+    if (mobility) protocols.push(mobility);
     const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, lookup, timeout: config.connectTimeout, signal }));
     try {
       const left = Math.ceil(start + config.connectTimeout - performance.now());

@@ -57,6 +57,9 @@ export interface Incoming {
   bytes?: number;
   window_bytes?: number;
   message_bytes?: number;
+  home?: string;
+  condition?: string;
+  dials?: number;
   cbor?: [pointer: string, length: number][];
   /** Set locally if an attachment could not be decoded. */
   undecodable?: string;

@@ -93,6 +93,7 @@ class Connection:
         self.left_at = math.inf  # when it stopped being OPEN
         self.closed: asyncio.Future[str] = self.loop.create_future()  # the reason
         self.login: Login | None = None  # set if the token can be renewed
+        self.on_move: Callable[[Message], None] | None = None  # gets the node's advice to look for a better one
 
         self._websocket = websocket
         self._settings = settings
@@ -218,7 +219,9 @@ class Connection:
             self._undecodable(failure)
             return
         role = message.get("role")
-        if role not in ("rpc-response", "rpc-item", "rpc-event", "pull"):
+        if role == "move" and self.on_move is not None:
+            self.on_move(message)
+        elif role not in ("rpc-response", "rpc-item", "rpc-event", "pull"):
             if self._on_message is not None:
                 self._on_message(self, message, size)
         elif (pending := self._pending.get(message.get("u", ""))) is None:

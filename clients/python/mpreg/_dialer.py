@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
 import ssl
 
@@ -11,9 +12,9 @@ from websockets.uri import parse_uri
 
 from . import _token
 from ._addresses import STAGGER
-from ._connection import CBOR_SUBPROTOCOL, Connection, MessageHandler, State
+from ._connection import CBOR_SUBPROTOCOL, Connection, Message, MessageHandler, State
 from ._errors import INVALID_ARGUMENT, UNAVAILABLE, Error, describe, not_executed
-from ._order import URLOrder
+from ._order import URLOrder, shuffle
 from ._settings import Settings, TLSFiles
 from ._transport import open_websocket
 from ._values import cbor_available
@@ -30,6 +31,7 @@ class Dialer:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._order = URLOrder(len(settings.urls))
+        self.home = ""  # from the last node that has named one; only nodes know what it means
         self._system_tls: ssl.SSLContext | None = None
 
     async def connect(self, on_message: MessageHandler | None = None, *, failover: bool = True) -> Connection:
@@ -37,25 +39,44 @@ class Dialer:
 
         With failover, the URL that connected last is tried last instead of first.
         """
+        return await self._connect(self._order.next(failover=failover), on_message, "")
+
+    async def move(self, current: Connection, move: Message) -> Connection | None:
+        """Returns a connection to a node that meets the condition of a move message, if it finds one."""
+        dials, urls = move.get("dials", 0), self.settings.urls
+        others = [index for index, url in enumerate(urls) if redact(url) != current.url]
+        shuffle(others)
+        for index in others[:dials] or [0] * dials:  # a sole URL may lead to another node each time
+            if current.state is not State.OPEN:
+                break
+            with contextlib.suppress(Error):
+                return await self._connect([index], None, move["condition"])
+        return None
+
+    async def _connect(self, order: list[int], on_message: MessageHandler | None, condition: str) -> Connection:
         token = self.settings.token
-        order = self._order.next(failover=failover)
         credential = None if token is None else await _token.fetch(token)
-        winner, connection = await _Round(self, credential, on_message).run(order)
+        winner, connection = await _Round(self, credential, on_message, condition).run(order)
         self._order.connected(order[: order.index(winner) + 1])
         if credential is not None and callable(token):
             connection.login = _token.Login(connection, token, credential)
         return connection
 
-    async def open(self, url: str, credential: _token.Credential | None, handler: MessageHandler | None) -> Connection:
+    async def open(
+        self, index: int, credential: _token.Credential | None, handler: MessageHandler | None, condition: str
+    ) -> Connection:
         """Connects to one URL, without a time limit."""
         settings = self.settings
+        url = settings.urls[index]
         try:
             secure = parse_uri(url).secure
         except (InvalidURI, ValueError):  # their text would include any password
             raise not_executed(INVALID_ARGUMENT, "invalid URL; expected ws://host:port or wss://host:port") from None
         if settings.ssl and not secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
-        subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else []
+        subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else ["mpreg"]
+        if handler is None:  # a worker does not move
+            subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self._order.visits[index]}.{self.home}.{condition}")
         websocket = await open_websocket(
             url,
             self._tls,
@@ -86,10 +107,13 @@ class Dialer:
 class _Round:
     """One attempt to connect, in which a URL that hangs does not delay the others."""
 
-    def __init__(self, dialer: Dialer, credential: _token.Credential | None, handler: MessageHandler | None) -> None:
+    def __init__(
+        self, dialer: Dialer, credential: _token.Credential | None, handler: MessageHandler | None, condition: str
+    ) -> None:
         self._dialer = dialer
         self._credential = credential
         self._handler = handler
+        self._condition = condition
         self._urls = dialer.settings.urls
         self._failures: dict[int, Error] = {}
         self._connected: list[tuple[int, Connection]] = []
@@ -125,7 +149,7 @@ class _Round:
     async def _dial(self, index: int) -> None:
         while True:
             try:
-                self._connected.append((index, await self._open(self._urls[index])))
+                self._connected.append((index, await self._open(index)))
                 return
             except Exception as failure:
                 error = self._failures[index] = _dial_error(self._urls[index], failure)
@@ -135,10 +159,10 @@ class _Round:
                 return
             await asyncio.sleep(REDIAL_DELAY)
 
-    async def _open(self, url: str) -> Connection:
+    async def _open(self, index: int) -> Connection:
         # Before Python 3.12, asyncio.wait_for can swallow a cancellation or lose the result.
         timeout = self._dialer.settings.connect_timeout
-        task = asyncio.create_task(self._dialer.open(url, self._credential, self._handler))
+        task = asyncio.create_task(self._dialer.open(index, self._credential, self._handler, self._condition))
         try:
             await asyncio.wait([task], timeout=timeout)
         except asyncio.CancelledError:

@@ -8,7 +8,7 @@ import os
 import random
 import time
 
-from ._connection import Connection, State
+from ._connection import Connection, Message, State
 from ._dialer import Dialer
 from ._errors import DEADLINE_EXCEEDED, UNAVAILABLE, Error, not_executed
 from ._loops import resolve
@@ -32,6 +32,7 @@ class Pool:
         self._current: Connection | None = None
         self._connections: set[Connection] = set()
         self._dialing: asyncio.Task[None] | None = None
+        self._moving: asyncio.Task[None] | None = None  # looks for a better node
         self._failure: Error | None = None  # of the last dial
         self._backoff = MIN_BACKOFF
         self._redial_at = 0.0
@@ -72,8 +73,8 @@ class Pool:
     def close(self) -> None:
         """Fails all requests, and starts to close the connections."""
         self._closed = True
-        if self._dialing is not None:
-            self._dialing.cancel()
+        for task in self._tasks():
+            task.cancel()
         for connection in list(self._connections):
             connection.close()
         self._notify()
@@ -81,10 +82,12 @@ class Pool:
     async def wait_closed(self) -> None:
         """Waits until `close` has finished."""
         unfinished: list[asyncio.Future[str] | asyncio.Task[None]] = [c.closed for c in self._connections]
-        if self._dialing is not None:
-            unfinished.append(self._dialing)
+        unfinished += self._tasks()
         if unfinished:
             await asyncio.wait(unfinished)
+
+    def _tasks(self) -> list[asyncio.Task[None]]:
+        return [task for task in (self._dialing, self._moving) if task is not None]
 
     def _grace_end(self) -> float:
         return -math.inf if self._current is None else self._current.left_at + OUTAGE_GRACE
@@ -95,9 +98,27 @@ class Pool:
         except Error as error:
             self._back_off(error)
         else:
-            self._current, self._failure, self._backoff = connection, None, MIN_BACKOFF
-            self._connections.add(connection)
-            connection.closed.add_done_callback(lambda _: self._connections.discard(connection))
+            self._adopt(connection)
+
+    def _adopt(self, connection: Connection) -> None:
+        self._current, self._failure, self._backoff = connection, None, MIN_BACKOFF
+        self._connections.add(connection)
+        connection.closed.add_done_callback(lambda _: self._connections.discard(connection))
+        connection.on_move = lambda message: self._follow(connection, message)
+
+    def _follow(self, connection: Connection, message: Message) -> None:
+        self._dialer.home = message.get("home") or self._dialer.home
+        if message.get("condition") and connection is self.usable() and (self._moving is None or self._moving.done()):
+            self._moving = self.loop.create_task(self._move(connection, message))
+
+    async def _move(self, current: Connection, message: Message) -> None:
+        if (better := await self._dialer.move(current, message)) is None:
+            return
+        if current is self.usable():
+            self._adopt(better)
+            current.leave(move_unwritten=False)
+        else:
+            better.close()
 
     def _back_off(self, failure: Error) -> None:
         now = time.monotonic()

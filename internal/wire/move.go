@@ -1,0 +1,81 @@
+package wire
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+)
+
+// movePrefix begins the subprotocol of a [Mobility]. A node never selects it.
+const movePrefix = "mpreg.move."
+
+// Mobility is what a client that follows [Move] messages says about itself in its opening handshake.
+type Mobility struct {
+	URLs   int // how many it is configured with, or 0 if it has dialed a referral
+	Visits int // its recent connections to the dialed URL
+
+	Home      string // from the last Move that had one
+	Condition string // from the Move that this connection follows, if any
+}
+
+// Subprotocol returns the subprotocol that carries m.
+func (m Mobility) Subprotocol() string {
+	return fmt.Sprintf("%s%d.%d.%s.%s", movePrefix, m.URLs, m.Visits, m.Home, m.Condition)
+}
+
+// FindMobility returns the first valid Mobility among the subprotocols that a client offers.
+func FindMobility(subprotocols []string) (m Mobility, ok bool) {
+	for _, name := range subprotocols {
+		rest, found := strings.CutPrefix(name, movePrefix)
+		fields := strings.SplitN(rest, ".", 5) // a later version may add more
+		if !found || len(fields) < 4 {
+			continue
+		}
+		urls, urlsErr := strconv.Atoi(fields[0])
+		visits, visitsErr := strconv.Atoi(fields[1])
+		if urlsErr == nil && visitsErr == nil {
+			return Mobility{URLs: urls, Visits: visits, Home: fields[2], Condition: fields[3]}, true
+		}
+	}
+	return Mobility{}, false
+}
+
+// Move asks a client to look for a better node, or only tells it its home. Its strings mean something only to nodes, and
+// consist of the characters of base64url.
+type Move struct {
+	Home      string // replaces the client's, unless it is empty
+	Condition string // that the next node must meet, or else it rejects the handshake
+	Dials     int    // the most to make, to configured URLs
+	Referrals int    // the most to make after those, to URLs from OTHERS
+}
+
+// AppendMove appends a "move" message.
+func AppendMove(dst []byte, m *Move) []byte {
+	return fmt.Appendf(dst, `{"role":"move","home":%q,"condition":%q,"dials":%d}`, m.Home, m.Condition, m.Dials)
+}
+
+// Move writes a MOVE frame.
+func (f *Frame) Move(m *Move) {
+	f.Reset()
+	f.buf = AppendFrameHeader(f.buf, FrameHeader{Kind: KindMove, Flags: FlagIgnorable})
+	(&coder{w: f}).move(m)
+}
+
+// DecodeMove decodes the body of a MOVE frame. Errors are of type *rpcerr.Error.
+func DecodeMove(body []byte) (*Move, error) {
+	m := new(Move)
+	c := coder{r: frameReader{kind: KindMove, data: body}}
+	c.move(m)
+	if c.r.end(); c.r.err != nil {
+		return nil, c.r.err
+	}
+	return m, nil
+}
+
+func (c *coder) move(m *Move) {
+	c.as("home").str(&m.Home)
+	c.as("condition").str(&m.Condition)
+	number(c.as("dials"), &m.Dials, math.MaxInt8)
+	number(c.as("referrals"), &m.Referrals, math.MaxInt8)
+}

@@ -1,0 +1,105 @@
+package conformance_test
+
+import (
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// connectWithSpare gives the cell a new client that is on the entry node, and knows the URL of spare too.
+func (c *cell) connectWithSpare(spare *node) {
+	spare.network.refusesAccepts.Store(true) // or a slow machine could connect to it first
+	defer spare.network.refusesAccepts.Store(false)
+	e := c.endpoint(callerToken)
+	e.urls = append(e.urls, spare.URL())
+	c.connect(e)
+	c.wantUsable()
+}
+
+func (n *node) clients() int {
+	links := n.Status().LinkKinds
+	return links.Clients + links.JSONClients
+}
+
+// untilMoved repeats a scenario until it reports that a client has moved. If the machine stalls, the other node may count
+// as no better.
+func (c *cell) untilMoved(attempt func() bool) {
+	c.Helper()
+	for range 8 {
+		if attempt() {
+			return
+		}
+	}
+	c.Fatal("no client has moved")
+}
+
+func leavesCutOffNode(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	host := c.executingNode()
+	c.connectWithSpare(host)
+	c.entry.network.refusesDials.Store(true)
+	host.network.refusesDials.Store(true)
+	testkit.Eventually(c, "the node is isolated", func() bool {
+		for _, conn := range host.network.connections() {
+			_ = conn.Close()
+		}
+		return c.entry.Status().Isolated
+	})
+	p := c.newProbe()
+	if got := c.do(call("record", p.key, 0)); got.Err != nil {
+		c.Fatal(got)
+	}
+	c.wantRuns(p, 1)
+	c.wantError(c.do(call("missing")), mpreg.NotFound, no)
+}
+
+func leavesPausingNode(c *cell) {
+	c.untilMoved(func() bool {
+		c.cluster = startCluster(c.T, c.path, settings{pausable: true})
+		spare := c.addNode(settings{}, false)
+		c.connectWithSpare(spare)
+		p := c.newProbe()
+		running, _ := c.startRunning(call("block", p.key), p)
+		for i := 0; i < 4 && spare.clients() == 0; i++ {
+			c.entry.network.pause(1800 * time.Millisecond)
+			time.Sleep(200 * time.Millisecond)
+		}
+		p.release()
+		if spare.clients() == 0 || c.await(running).Err != nil { // a stall may have prolonged a pause beyond any timeout
+			return false
+		}
+		c.wantUsable()
+		testkit.Eventually(c, "the first connection has closed", func() bool { return c.entry.clients() == 0 })
+		return true
+	})
+}
+
+func spreadsAfterJoin(c *cell) {
+	c.untilMoved(func() bool {
+		c.ownCluster(mpreg.Config{})
+		spare := c.addNode(settings{}, false)
+		p := c.newProbe()
+		var running []pending
+		for range 2 {
+			c.connectWithSpare(spare)
+			req, _ := c.startRunning(call("block", p.key), p)
+			running = append(running, req)
+		}
+		c.addNode(settings{}, false)
+		for end := time.Now().Add(5 * spreadTime); spare.clients() == 0 && time.Now().Before(end); {
+			time.Sleep(spreadTime / 20)
+		}
+		p.release()
+		for _, req := range running {
+			c.wantResult(c.await(req), "done")
+		}
+		if spare.clients() == 0 {
+			return false
+		}
+		testkit.Eventually(c, "each node has one client", func() bool { return c.entry.clients() == 1 && spare.clients() == 1 })
+		c.wantUsable()
+		c.wantRuns(p, 2)
+		return true
+	})
+}

@@ -1,0 +1,206 @@
+package steeringtest_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// toNotice is longer than a cluster takes to detect a partition.
+const toNotice = 20 * time.Second
+
+// remoteWork are ways for a request to need another node.
+var remoteWork = map[string]func(context.Context, *mpreg.Client) error{
+	"call": func(ctx context.Context, c *mpreg.Client) error {
+		_, err := c.Call(ctx, "remote", 0)
+		return err
+	},
+	"waiting call": func(ctx context.Context, c *mpreg.Client) error {
+		_, err := c.With(mpreg.WaitForRoute()).Call(ctx, "remote", 0)
+		return err
+	},
+	"graph that begins locally": func(ctx context.Context, c *mpreg.Client) error {
+		r := mpreg.NewRequest()
+		r.Add("remote", r.Add("work", 0))
+		_, err := c.Do(ctx, r)
+		return err
+	},
+}
+
+// unjoined starts the first n nodes with a seed that never responds.
+func unjoined(n int) mpregtest.Option {
+	return mpregtest.Config(func(i int, cfg *mpreg.Config) {
+		if i < n {
+			cfg.Peers = []string{"ws://nowhere:1"}
+		} else {
+			cfg.Peers = []string{"ws://node-2"}
+		}
+	})
+}
+
+func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
+	faults := map[string]func(*testing.T) *client{
+		"alone":    func(t *testing.T) *client { return partitioned(t, []int{0}) },
+		"minority": func(t *testing.T) *client { return partitioned(t, []int{0, 1}) },
+		"not joined": func(t *testing.T) *client {
+			c := newCluster(t, 5, unjoined(2), mpregtest.NoWait())
+			time.Sleep(toNotice)
+			return c.client(c.urls(0, 1, 2))
+		},
+	}
+	for fault, setUp := range faults {
+		for kind, do := range remoteWork {
+			inBubble(t, fault+"/"+kind, func(t *testing.T) {
+				cl := setUp(t)
+				testkit.Must(t, do(t.Context(), cl.Client))
+				if runs := cl.cluster.runs.Load(); runs > 1 || cl.node() < 2 {
+					t.Errorf("the client is on node %d, and its first command has run %d times", cl.node(), runs)
+				}
+			})
+		}
+	}
+}
+
+// partitioned returns a client whose node is in a group that has been cut off.
+func partitioned(t *testing.T, group []int) *client {
+	c := newCluster(t, 5)
+	cl := c.client(c.urls(append(group, 2, 3, 4)...))
+	cl.mustCall("remote", 0)
+	c.Partition(group)
+	time.Sleep(toNotice)
+	return cl
+}
+
+func TestNestedFailureMovesClient(t *testing.T) {
+	for name, urls := range map[string][]int{"list": {0, 2, 3}, "referrals": {0}} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 4)
+			cl := c.client(c.urls(urls...))
+			cl.mustCall("nested", "remote")
+			c.Partition([]int{0})
+			time.Sleep(toNotice)
+			if cl.call("nested", "remote") == nil {
+				t.Fatal("the node is not cut off")
+			}
+			time.Sleep(time.Second)
+			cl.mustCall("nested", "remote")
+		})
+	}
+}
+
+func TestStreamFinishesOnNodeThatIsLeft(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const items = 60
+		c := newCluster(t, 4)
+		cl := c.client(c.urls(0, 2), mpreg.Timeout(time.Hour))
+		got := 0
+		for _, err := range mpreg.Stream[int](t.Context(), cl.With(mpreg.OnNode("node-0")), "ticks", items) {
+			testkit.Must(t, err)
+			switch got++; got {
+			case 1:
+				c.Partition([]int{0})
+			case items / 2:
+				cl.mustCall("remote", 0)
+			}
+		}
+		if got != items || cl.node() != 2 {
+			t.Errorf("got %d items, and the client is on node %d", got, cl.node())
+		}
+	})
+}
+
+func TestClientStaysIfMovingCannotHelp(t *testing.T) {
+	inBubble(t, "mistyped name", func(t *testing.T) {
+		c := newCluster(t, 3)
+		cl := c.client(c.urls(0, 1, 2))
+		for range 100 {
+			cl.wantCode("remtoe", mpreg.NotFound)
+			time.Sleep(time.Second)
+		}
+		if cl.dialCount() != 1 {
+			t.Errorf("%d dials", cl.dialCount())
+		}
+	})
+	inBubble(t, "local calls", func(t *testing.T) {
+		cl := partitioned(t, []int{0})
+		for range 100 {
+			cl.mustCall("work", 0)
+			time.Sleep(time.Second)
+		}
+		if cl.dialCount() != 1 {
+			t.Errorf("%d dials", cl.dialCount())
+		}
+	})
+	inBubble(t, "one URL", func(t *testing.T) {
+		c := newCluster(t, 3, unjoined(1), mpregtest.NoWait())
+		cl := c.client(c.urls(0))
+		for range 100 {
+			cl.wantCode("remote", mpreg.NotFound)
+			time.Sleep(time.Second)
+		}
+		if cl.dialCount() != 1 {
+			t.Errorf("%d dials", cl.dialCount())
+		}
+	})
+}
+
+// TestAllNodesCutOff mixes calls that work anywhere with calls that work nowhere. The latter get the node's real error, and
+// do not keep the client moving.
+func TestAllNodesCutOff(t *testing.T) {
+	for _, urls := range []string{"ws://node-0,ws://node-1,ws://node-2", balancer} {
+		inBubble(t, urls, func(t *testing.T) {
+			c := newCluster(t, 3, unjoined(3), mpregtest.NoWait())
+			time.Sleep(toNotice)
+			cl := c.client(urls)
+			var nodes []int
+			for range 100 {
+				cl.mustCall("work", 0)
+				cl.wantCode("missing", mpreg.NotFound)
+				time.Sleep(3 * time.Second)
+				nodes = append(nodes, cl.node())
+			}
+			if moves := len(slices.Compact(nodes)) - 1; moves > 0 || cl.dialCount() > 60 {
+				t.Errorf("%d moves and %d dials", moves, cl.dialCount())
+			}
+		})
+	}
+}
+
+// pause freezes the first node repeatedly, too briefly for anyone to give up on it.
+func (c *cluster) pause(times int) {
+	for range times {
+		c.Node(0).Freeze()
+		time.Sleep(2 * time.Second)
+		c.Node(0).Thaw()
+		time.Sleep(time.Second)
+	}
+}
+
+func TestClientLeavesNodeThatKeepsPausing(t *testing.T) {
+	for _, size := range []int{3, 20} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, size)
+			cl, bystander := c.client(c.urls(0, 1, 2)), c.client(c.urls(1, 2))
+			cl.mustCall("work", 0)
+			bystander.mustCall("work", 0)
+			c.pause(1)
+			time.Sleep(2 * time.Minute)
+			if cl.node() != 0 {
+				t.Error("the client has moved after one pause")
+			}
+			c.pause(2)
+			late := c.client(c.urls(0, 1, 2))
+			late.mustCall("work", 0)
+			c.pause(5)
+			if cl.node() == 0 || late.node() == 0 || bystander.node() != 1 {
+				t.Errorf("with %d nodes, the clients are on %d, %d and %d", size, cl.node(), late.node(), bystander.node())
+			}
+		})
+	}
+}

@@ -1,0 +1,136 @@
+package steeringtest_test
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// dialRaw connects to the first node. It returns the status of the handshake, and a connection if that has succeeded.
+func (c *cluster) dialRaw(subprotocols ...string) (*websocket.Conn, int) {
+	dialer := websocket.Dialer{NetDialContext: c.Dial, Subprotocols: subprotocols}
+	conn, response, err := dialer.DialContext(c.t.Context(), c.Node(0).URL(), nil)
+	if response == nil {
+		c.t.Fatal(err)
+	}
+	_ = response.Body.Close()
+	if err == nil {
+		c.t.Cleanup(func() { _ = conn.Close() })
+	}
+	return conn, response.StatusCode
+}
+
+// TestJSONClientThatReportsNothing may be a released SDK, which moves on, or a program that cannot. So the node turns away
+// only requests that would fail anyway.
+func TestJSONClientThatReportsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, unjoined(1), mpregtest.NoWait())
+		time.Sleep(toNotice)
+		conn, _ := c.dialRaw()
+		want := func(fields string, code mpreg.Code) {
+			t.Helper()
+			testkit.Must(t, conn.WriteMessage(websocket.TextMessage, fmt.Appendf(nil, `{"role":"rpc","u":"1","refs":"strict",%s}`, fields)))
+			var response struct{ Error struct{ Code mpreg.Code } }
+			if testkit.Must(t, conn.ReadJSON(&response)); response.Error.Code != code {
+				t.Errorf("%s: got the code %d, want %d", fields, response.Error.Code, code)
+			}
+		}
+		const remote = `"cmds":[{"name":"a","fun":"remote","args":[0]}]`
+		want(remote, mpreg.NotFound) // it may have tried its other URLs
+		want(`"wait_for_route":true,"timeout_ms":11000,`+remote, mpreg.DeadlineExceeded)
+		want(remote, mpreg.Unavailable)
+		want(`"wait_for_route":true,"timeout_ms":100,`+remote, mpreg.DeadlineExceeded)
+		want(`"cmds":[{"name":"a","fun":"remote","args":[0],"optional":{"fallback":0}}]`, 0)
+		want(`"cmds":[{"name":"a","fun":"work","args":[0]}]`, 0)
+	})
+}
+
+// TestBinaryClientThatReportsNothing behaves like a released Go client, which leaves it to the node to close a connection.
+func TestBinaryClientThatReportsNothing(t *testing.T) {
+	for name, fault := range map[string]func(*cluster){
+		"cut off": func(c *cluster) { c.Partition([]int{0}) },
+		"pausing": func(c *cluster) { c.pause(5) },
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			conn, _ := c.dialRaw(wire.Subprotocol)
+			send := func(write func(*wire.Frame) error) {
+				var f wire.Frame
+				testkit.Must(t, write(&f))
+				message := append(binary.AppendUvarint(nil, uint64(f.Size())), bytes.Join(f.Parts(nil), nil)...)
+				_ = conn.WriteMessage(websocket.BinaryMessage, message) // the node may have closed the connection
+			}
+			call := func(id uint64) {
+				send(func(f *wire.Frame) error {
+					return f.Request(id, &wire.Request{ID: id, Commands: []wire.Command{{Name: "remote", Function: "remote"}}})
+				})
+			}
+			received := make(chan []wire.FrameKind)
+			go func() { received <- readKinds(conn) }()
+			send(func(f *wire.Frame) error { return f.Hello(&wire.Hello{Versions: []int{1}}) })
+			call(1)
+			time.Sleep(time.Second)
+			fault(c)
+			time.Sleep(toNotice)
+			call(2)
+			if kinds := testkit.Within(t, "the close", received); !slices.Contains(kinds, wire.KindGoaway) || slices.Contains(kinds, wire.KindMove) {
+				t.Errorf("received %v", kinds)
+			}
+		})
+	}
+}
+
+// readKinds returns the kinds of the frames that arrive until the connection closes.
+func readKinds(conn *websocket.Conn) (kinds []wire.FrameKind) {
+	for {
+		_, data, err := conn.ReadMessage()
+		if err != nil {
+			return kinds
+		}
+		for len(data) > 0 {
+			size, n := binary.Uvarint(data)
+			kinds = append(kinds, wire.FrameKind(data[n]))
+			data = data[n+int(size):]
+		}
+	}
+}
+
+func TestHandshakeWithCondition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, zones(1), mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.ClusterID = "c" }))
+		move := func(condition string) string {
+			return "mpreg.move.2.0.." + base64.RawURLEncoding.EncodeToString([]byte(condition))
+		}
+		const accepted, declined = http.StatusSwitchingProtocols, http.StatusConflict
+		for _, row := range []struct {
+			subprotocol string
+			want        int
+		}{
+			{move(`{"cluster":"c","fewer_than":1}`), accepted},
+			{move(`{"cluster":"c","fewer_than":1}`), declined},
+			{move(`{"cluster":"c","locs":["zone=0"]}`) + ".future", accepted},
+			{move(`{"cluster":"c","locs":["zone=1"]}`), declined},
+			{move(`{"cluster":"other"}`), declined},
+			{move(`[`), declined},
+			{"mpreg.move.2.0.!.", accepted},
+			{"mpreg.move.x", accepted},
+		} {
+			if _, got := c.dialRaw("mpreg", row.subprotocol); got != row.want {
+				t.Errorf("%s: status %d, want %d", row.subprotocol, got, row.want)
+			}
+		}
+	})
+}

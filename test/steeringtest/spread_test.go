@@ -1,0 +1,94 @@
+package steeringtest_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+)
+
+// toSpread is longer than clients take to move to a new node.
+const toSpread = 3 * time.Minute
+
+func TestClientsSpreadAfterScaling(t *testing.T) {
+	const nodes, clients = 9, 90
+	for name, connect := range map[string]func(*cluster) *client{
+		"list":     func(c *cluster) *client { return c.client(c.urls(rand.Perm(nodes)...)) },
+		"balancer": func(c *cluster) *client { return c.client(balancer) },
+		"callback": func(c *cluster) *client {
+			urls := strings.Split(c.urls(rand.Perm(nodes)...), ",")
+			return c.client("", mpreg.WithPeers(func(context.Context) ([]string, error) { return urls, nil }))
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, nodes)
+			var all []*client
+			for range clients {
+				all = append(all, connect(c))
+			}
+			for _, n := range c.Nodes()[3:] {
+				_ = n.Stop()
+			}
+			stop := c.keepCalling(all)
+			before := dialsOf(all)
+			for _, n := range c.Nodes()[3:] {
+				n.Restart()
+			}
+			time.Sleep(30 * time.Second)
+			if early := dialsOf(all) - before; early > clients/2 {
+				t.Errorf("%d dials within 30 s", early)
+			}
+			time.Sleep(toSpread)
+			stop()
+			if counts := c.counts(all); slices.Max(counts) > 2*clients/nodes || slices.Min(counts) < 2 {
+				t.Errorf("clients per node: %v", counts)
+			}
+			before = dialsOf(all)
+			time.Sleep(2 * toSpread)
+			if more := dialsOf(all) - before; more > 0 {
+				t.Errorf("%d dials in a steady cluster", more)
+			}
+		})
+	}
+}
+
+func TestClientIsNotDisturbedNeedlessly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		var direct, fenced []*client
+		for range 10 {
+			direct = append(direct, c.client(c.urls(0)))
+			cl := c.client(c.urls(0, 1, 2), mpreg.Prefer("zone=none"))
+			cl.reaches = func(node int) bool { return node == 0 }
+			fenced = append(fenced, cl)
+		}
+		stop := c.keepCalling(slices.Concat(direct, fenced))
+		c.restart(1, 2)
+		time.Sleep(3 * toSpread)
+		stop()
+		if dialsOf(direct) != len(direct) || dialsOf(fenced) > 3*len(fenced) {
+			t.Errorf("%d dials with one URL, and %d with three", dialsOf(direct), dialsOf(fenced))
+		}
+	})
+}
+
+func TestClientReturnsFromReferral(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		cl := c.client(c.urls(0))
+		stop := c.keepCalling([]*client{cl})
+		defer stop()
+		_ = c.Node(0).Stop()
+		time.Sleep(time.Minute)
+		c.Node(0).Restart()
+		time.Sleep(toSpread)
+		if cl.node() != 0 {
+			t.Errorf("the client is on node %d", cl.node())
+		}
+	})
+}
