@@ -7,9 +7,12 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// CutOff reports whether this node is isolated, or has recently lost most of its cluster. Other nodes may then run calls
+// CutOff reports whether this node is isolated, or has recently lost half of its cluster. Other nodes may then run calls
 // that it cannot. It is cheap enough for every call, and up to one tick out of date.
 func (c *Cluster) CutOff() bool { return c.cutOff.Load() }
+
+// MissesNodes is like CutOff, but also true if any node has failed, until a node joins while none is listed as failed.
+func (c *Cluster) MissesNodes() bool { return c.cutOff.Load() || c.anyFailed.Load() }
 
 // Stalling reports whether this node keeps pausing; see [gossip.Machine.Stalling].
 func (c *Cluster) Stalling() bool { return c.stalling.Load() }
@@ -21,19 +24,26 @@ func (c *Cluster) updateCondition(now time.Duration, fx *effects) {
 	fx.stalled = !c.stalling.Swap(stalling) && stalling
 }
 
-// isOutnumbered reports whether most nodes are dead. The runs of a node that keeps crashing count once. c.mu must be held.
-func (c *Cluster) isOutnumbered() bool {
-	live := 1
-	dead := make(map[string]bool)
+// countFailures runs after membership events. It counts addresses, so that a restart makes up for a crash. c.mu must be held.
+func (c *Cluster) countFailures(joined bool) {
+	failed := map[string]bool{c.node.URL(): false}
 	for _, m := range c.members {
-		switch {
-		case m.callable():
-			live++
-		case m.known && m.state == gossip.Dead && len(m.urls) > 0:
-			dead[m.urls[0]] = true
+		address := m.ID
+		if len(m.urls) > 0 {
+			address = m.urls[0]
+		}
+		if _, seen := failed[address]; m.known && (m.state == gossip.Alive || !seen && m.state != gossip.Left) {
+			failed[address] = m.state != gossip.Alive
 		}
 	}
-	return len(dead) > live
+	count := 0
+	for _, f := range failed {
+		count += toInt(f)
+	}
+	c.outnumbered = 2*count >= len(failed)
+	if count > 0 || joined { // a partition may outlast the memory of its nodes
+		c.anyFailed.Store(count > 0)
+	}
 }
 
 // HasPeerWith reports whether another node is alive and has all of the given resources.

@@ -2,6 +2,7 @@ package steeringtest_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -25,6 +26,16 @@ var remoteWork = map[string]func(context.Context, *mpreg.Client) error{
 		_, err := c.With(mpreg.WaitForRoute()).Call(ctx, "remote", 0)
 		return err
 	},
+	"pinned call": func(ctx context.Context, c *mpreg.Client) error {
+		_, err := c.With(mpreg.OnNode("node-2")).Call(ctx, "remote", 0)
+		return err
+	},
+	"CallAll": func(ctx context.Context, c *mpreg.Client) (err error) {
+		for _, failure := range c.CallAll(ctx, "remote", 0) {
+			err = errors.Join(err, failure)
+		}
+		return err
+	},
 	"graph that begins locally": func(ctx context.Context, c *mpreg.Client) error {
 		r := mpreg.NewRequest()
 		r.Add("remote", r.Add("work", 0))
@@ -46,8 +57,9 @@ func unjoined(n int) mpregtest.Option {
 
 func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 	faults := map[string]func(*testing.T) *client{
-		"alone":    func(t *testing.T) *client { return partitioned(t, []int{0}) },
-		"minority": func(t *testing.T) *client { return partitioned(t, []int{0, 1}) },
+		"alone":    func(t *testing.T) *client { return partitionedFor(t, toNotice, 5, 0) },
+		"minority": func(t *testing.T) *client { return partitionedFor(t, toNotice, 5, 0, 1) },
+		"half":     func(t *testing.T) *client { return partitionedFor(t, toNotice, 4, 0, 1) },
 		"not joined": func(t *testing.T) *client {
 			c := newCluster(t, 5, unjoined(2), mpregtest.NoWait())
 			time.Sleep(toNotice)
@@ -56,6 +68,9 @@ func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 	}
 	for fault, setUp := range faults {
 		for kind, do := range remoteWork {
+			if fault == "half" && kind == "CallAll" {
+				continue // each half lacks the other
+			}
 			inBubble(t, fault+"/"+kind, func(t *testing.T) {
 				cl := setUp(t)
 				testkit.Must(t, do(t.Context(), cl.Client))
@@ -67,14 +82,47 @@ func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 	}
 }
 
-// partitioned returns a client whose node is in a group that has been cut off.
-func partitioned(t *testing.T, group []int) *client {
-	c := newCluster(t, 5)
-	cl := c.client(c.urls(append(group, 2, 3, 4)...))
+// partitionedFor returns a client whose node is in a group that has been cut off from the rest of n nodes for d.
+func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *client {
+	c := newCluster(t, n)
+	cl := c.client(c.urls(append(group, 2, 3)...))
 	cl.mustCall("remote", 0)
 	c.Partition(group)
-	time.Sleep(toNotice)
+	time.Sleep(d)
 	return cl
+}
+
+// TestFailureMovesClient has a partition that outlasts the nodes' memory of each other.
+func TestFailureMovesClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cl := partitionedFor(t, 12*time.Minute, 4, 0, 1)
+		cl.wantCode("remtoe", mpreg.NotFound)
+		time.Sleep(time.Minute)
+		if cl.dialCount() != 1 {
+			t.Errorf("%d dials for a mistyped name", cl.dialCount())
+		}
+		cl.wantCode("remote", mpreg.NotFound)
+		time.Sleep(time.Second)
+		cl.mustCall("remote", 0)
+	})
+}
+
+// TestOutageDoesNotMoveClient has a function that no node can run any more.
+func TestOutageDoesNotMoveClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		cl := c.client(c.urls(0, 1))
+		cl.mustCall("remote", 0)
+		c.Node(2).Kill()
+		c.WaitConverged()
+		for range 100 {
+			cl.wantCode("remote", mpreg.NotFound)
+			time.Sleep(time.Second)
+		}
+		if cl.node() != 0 || cl.dialCount() > 8 {
+			t.Errorf("the client is on node %d after %d dials", cl.node(), cl.dialCount())
+		}
+	})
 }
 
 func TestNestedFailureMovesClient(t *testing.T) {
@@ -128,7 +176,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		}
 	})
 	inBubble(t, "local calls", func(t *testing.T) {
-		cl := partitioned(t, []int{0})
+		cl := partitionedFor(t, toNotice, 5, 0)
 		for range 100 {
 			cl.mustCall("work", 0)
 			time.Sleep(time.Second)

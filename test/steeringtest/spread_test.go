@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -55,6 +56,32 @@ func TestClientsSpreadAfterScaling(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestClientsThatHaveMovedDoNotCount has calls that keep the old connections open.
+func TestClientsThatHaveMovedDoNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients = 30
+		c := newCluster(t, 2)
+		_ = c.Node(1).Stop()
+		var all []*client
+		var calls sync.WaitGroup
+		for range clients {
+			cl := c.client(c.urls(0, 1), mpreg.Timeout(time.Hour))
+			all = append(all, cl)
+			calls.Go(func() {
+				if err := cl.call("work", toSpread); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		time.Sleep(time.Second)
+		c.Node(1).Restart()
+		calls.Wait()
+		if counts := c.counts(all); slices.Min(counts) < clients*2/5 {
+			t.Errorf("clients per node: %v", counts)
+		}
+	})
 }
 
 func TestClientIsNotDisturbedNeedlessly(t *testing.T) {

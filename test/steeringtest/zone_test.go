@@ -84,6 +84,25 @@ func TestOverloadedZoneOverflows(t *testing.T) {
 	})
 }
 
+func TestClientsStayAwayFromFullZone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2, zones(1), mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.MaxInFlight = 2 + 100*i }))
+		cl := c.client(c.urls(0, 1))
+		cl.mustCall("work", 0)
+		time.Sleep(time.Minute)
+		stop := c.keepCalling(slices.Repeat([]*client{cl}, 5))
+		time.Sleep(4 * time.Minute)
+		stop()
+		if cl.node() != 1 {
+			t.Error("the client is still on the full node")
+		}
+		time.Sleep(10 * time.Minute)
+		if cl.node() != 0 {
+			t.Error("the client has not returned")
+		}
+	})
+}
+
 func TestChainReturnsToZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, zones(2))

@@ -163,6 +163,7 @@ export class Connection {
     if (!mayMove()) return better.close("the link is no longer needed");
     this.#order.connected([better.url]);
     this.#adopt(better);
+    link.send('{"role":"moved"}'); // or the node would still count this client
     link.retire("another node serves the client better");
   }
 

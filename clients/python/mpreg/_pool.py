@@ -116,6 +116,7 @@ class Pool:
             return
         if current is self.usable():
             self._adopt(better)
+            current.send('{"role":"moved"}')  # or the node would still count this client
             current.leave(move_unwritten=False)
         else:
             better.close()

@@ -3,6 +3,7 @@ package steering
 import (
 	"encoding/base64"
 	"encoding/json"
+	"strings"
 )
 
 // A condition describes the nodes that a client may move to. Clients carry it from node to node, and a forged one affects
@@ -11,6 +12,8 @@ type condition struct {
 	Cluster   string   `json:"cluster,omitempty"`
 	Not       string   `json:"not,omitempty"`        // the ID of the client's current node
 	Locs      []string `json:"locs,omitempty"`       // required resources
+	Function  string   `json:"function,omitempty"`   // that it must be able to run; if empty, it must not be cut off
+	At        []string `json:"at,omitempty"`         // the locs of Function
 	FewerThan int      `json:"fewer_than,omitempty"` // clients; 0 allows any number
 }
 
@@ -45,4 +48,12 @@ func fitsCondition(locs []string) bool {
 		size += len(loc)
 	}
 	return size <= maxLocBytes
+}
+
+// cloneAll copies strings that refer to the memory of a request.
+func cloneAll(list []string) (cloned []string) {
+	for _, s := range list {
+		cloned = append(cloned, strings.Clone(s))
+	}
+	return cloned
 }

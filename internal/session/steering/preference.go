@@ -2,7 +2,6 @@ package steering
 
 import (
 	"slices"
-	"strings"
 )
 
 // A preference finds the locs that most of a client's requests prefer, by the majority vote of Boyer and Moore.
@@ -22,10 +21,7 @@ func (p *preference) add(locs []string) {
 		p.lead--
 	default:
 		p.lead = 1
-		p.candidate = nil
-		for _, loc := range locs {
-			p.candidate = append(p.candidate, strings.Clone(loc))
-		}
+		p.candidate = cloneAll(locs)
 	}
 }
 
