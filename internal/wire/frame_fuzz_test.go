@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -65,6 +66,41 @@ func FuzzFrameRequest(f *testing.F) {
 			return r, err
 		},
 		func(f *wire.Frame, h wire.FrameHeader, r *wire.Request) error { return f.Request(h.ID, r) })
+}
+
+// FuzzCachedRequest checks that the shortcuts for a connection's later requests do not change the result.
+func FuzzCachedRequest(f *testing.F) {
+	encode := func(r *wire.Request) []byte {
+		var frame wire.Frame
+		r.Commands = []wire.Command{{Name: "f", Function: "f"}}
+		if err := frame.Request(1, r); err != nil {
+			f.Fatal(err)
+		}
+		return bytes.Join(frame.Parts(nil), nil)
+	}
+	ada := wire.NewCaller("ada", nil)
+	earlier := encode(&wire.Request{Accept: "cbor", Caller: ada})
+	for _, r := range []*wire.Request{
+		{Accept: "cbor"}, {Accept: "other"}, {Caller: wire.NewCaller("bob", nil)}, {Accept: "cbor", Events: true},
+		{Accept: "cbor", Caller: ada, U: "seven", CallerKey: 1 << 31},
+	} {
+		f.Add(encode(r))
+	}
+	f.Fuzz(func(t *testing.T, frame []byte) {
+		decode := func(frame []byte, cache *wire.DecodeCache) string {
+			head, body, _ := wire.DecodeFrameHeader(frame)
+			r, err := new(wire.RequestBuffer).Decode(head, body, lookupCodec, cache)
+			if err != nil {
+				return err.Error()
+			}
+			return fmt.Sprint(r.Accept, r.Caller, r.U, r.CallerKey, r.Events, r.Headers, len(r.Commands))
+		}
+		var cache wire.DecodeCache
+		decode(earlier, &cache)
+		if got, want := decode(frame, &cache), decode(frame, new(wire.DecodeCache)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
 }
 
 func FuzzFrameResponse(f *testing.F) {
