@@ -126,11 +126,12 @@ func (n *network) track(conn net.Conn, err error) (net.Conn, error) {
 	return conn, nil
 }
 
-// pause holds back everything that the node receives. The network must be pausable.
+// pause holds back everything that the node receives for d, and then lets it catch up. The network must be pausable.
 func (n *network) pause(d time.Duration) {
 	n.paused.Lock()
-	defer n.paused.Unlock()
-	time.Sleep(d)
+	time.Sleep(d) //nolint:forbidigo // the duration is the fault, and the callers are other processes
+	n.paused.Unlock()
+	time.Sleep(d / 8) //nolint:forbidigo // likewise
 }
 
 type pausableConn struct {

@@ -63,7 +63,6 @@ func leavesPausingNode(c *cell) {
 		running, _ := c.startRunning(call("block", p.key), p)
 		for i := 0; i < 4 && spare.clients() == 0; i++ {
 			c.entry.network.pause(1800 * time.Millisecond)
-			time.Sleep(200 * time.Millisecond)
 		}
 		p.release()
 		if spare.clients() == 0 || c.await(running).Err != nil { // a stall may have prolonged a pause beyond any timeout
@@ -87,9 +86,8 @@ func spreadsAfterJoin(c *cell) {
 			running = append(running, req)
 		}
 		c.addNode(settings{}, false)
-		for end := time.Now().Add(5 * spreadTime); spare.clients() == 0 && time.Now().Before(end); {
-			time.Sleep(spreadTime / 20)
-		}
+		end := time.Now().Add(5 * spreadTime)
+		testkit.Eventually(c, "a client has moved, or had time to", func() bool { return spare.clients() > 0 || time.Now().After(end) })
 		p.release()
 		for _, req := range running {
 			c.wantResult(c.await(req), "done")

@@ -62,7 +62,7 @@ func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 		"half":     func(t *testing.T) *client { return partitionedFor(t, toNotice, 4, 0, 1) },
 		"not joined": func(t *testing.T) *client {
 			c := newCluster(t, 5, unjoined(2), mpregtest.NoWait())
-			time.Sleep(toNotice)
+			testkit.Pass(toNotice)
 			return c.client(c.urls(0, 1, 2))
 		},
 	}
@@ -88,7 +88,7 @@ func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *client 
 	cl := c.client(c.urls(append(group, 2, 3)...))
 	cl.mustCall("remote", 0)
 	c.Partition(group)
-	time.Sleep(d)
+	testkit.Pass(d)
 	return cl
 }
 
@@ -97,12 +97,12 @@ func TestFailureMovesClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := partitionedFor(t, 12*time.Minute, 4, 0, 1)
 		cl.wantCode("remtoe", mpreg.NotFound)
-		time.Sleep(time.Minute)
+		testkit.Pass(time.Minute)
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials for a mistyped name", cl.dialCount())
 		}
 		cl.wantCode("remote", mpreg.NotFound)
-		time.Sleep(time.Second)
+		testkit.Pass(time.Second)
 		cl.mustCall("remote", 0)
 	})
 }
@@ -117,7 +117,7 @@ func TestOutageDoesNotMoveClient(t *testing.T) {
 		c.WaitConverged()
 		for range 100 {
 			cl.wantCode("remote", mpreg.NotFound)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if cl.node() != 0 || cl.dialCount() > 8 {
 			t.Errorf("the client is on node %d after %d dials", cl.node(), cl.dialCount())
@@ -132,11 +132,11 @@ func TestNestedFailureMovesClient(t *testing.T) {
 			cl := c.client(c.urls(urls...))
 			cl.mustCall("nested", "remote")
 			c.Partition([]int{0})
-			time.Sleep(toNotice)
+			testkit.Pass(toNotice)
 			if cl.call("nested", "remote") == nil {
 				t.Fatal("the node is not cut off")
 			}
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 			cl.mustCall("nested", "remote")
 		})
 	}
@@ -169,7 +169,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		cl := c.client(c.urls(0, 1, 2))
 		for range 100 {
 			cl.wantCode("remtoe", mpreg.NotFound)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials", cl.dialCount())
@@ -179,7 +179,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		cl := partitionedFor(t, toNotice, 5, 0)
 		for range 100 {
 			cl.mustCall("work", 0)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials", cl.dialCount())
@@ -190,7 +190,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		cl := c.client(c.urls(0))
 		for range 100 {
 			cl.wantCode("remote", mpreg.NotFound)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials", cl.dialCount())
@@ -204,13 +204,13 @@ func TestAllNodesCutOff(t *testing.T) {
 	for _, urls := range []string{"ws://node-0,ws://node-1,ws://node-2", balancer} {
 		inBubble(t, urls, func(t *testing.T) {
 			c := newCluster(t, 3, unjoined(3), mpregtest.NoWait())
-			time.Sleep(toNotice)
+			testkit.Pass(toNotice)
 			cl := c.client(urls)
 			var nodes []int
 			for range 100 {
 				cl.mustCall("work", 0)
 				cl.wantCode("missing", mpreg.NotFound)
-				time.Sleep(3 * time.Second)
+				testkit.Pass(3 * time.Second)
 				nodes = append(nodes, cl.node())
 			}
 			if moves := len(slices.Compact(nodes)) - 1; moves > 0 || cl.dialCount() > 60 {
@@ -224,9 +224,9 @@ func TestAllNodesCutOff(t *testing.T) {
 func (c *cluster) pause(times int) {
 	for range times {
 		c.Node(0).Freeze()
-		time.Sleep(2 * time.Second)
+		testkit.Pass(2 * time.Second)
 		c.Node(0).Thaw()
-		time.Sleep(time.Second)
+		testkit.Pass(time.Second)
 	}
 }
 
@@ -238,7 +238,7 @@ func TestClientLeavesNodeThatKeepsPausing(t *testing.T) {
 			cl.mustCall("work", 0)
 			bystander.mustCall("work", 0)
 			c.pause(1)
-			time.Sleep(2 * time.Minute)
+			testkit.Pass(2 * time.Minute)
 			if cl.node() != 0 {
 				t.Error("the client has moved after one pause")
 			}

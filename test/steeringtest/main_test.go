@@ -50,13 +50,13 @@ func newCluster(t *testing.T, n int, opts ...mpregtest.Option) *cluster {
 func (c *cluster) register(i int, s *mpreg.Server) error {
 	s.MustRegister("work", func(d time.Duration) int {
 		c.runs.Add(1)
-		time.Sleep(d)
+		testkit.Pass(d)
 		return i
 	})
 	s.MustRegister("ticks", func(n int) iter.Seq2[int, error] {
 		return func(yield func(int, error) bool) {
 			for k := 0; k < n && yield(k, nil); k++ {
-				time.Sleep(time.Second)
+				testkit.Pass(time.Second)
 			}
 		}
 	})
@@ -203,7 +203,7 @@ func (c *cluster) keepCalling(clients []*client) (stop func()) {
 			}
 		})
 	}
-	time.Sleep(time.Second) // they have connected
+	testkit.Pass(time.Second) // they have connected
 	return func() {
 		stopped.Store(true)
 		callers.Wait()

@@ -38,7 +38,7 @@ func (c *cluster) dialRaw(subprotocols ...string) (*websocket.Conn, int) {
 func TestJSONClientThatReportsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, unjoined(1), mpregtest.NoWait())
-		time.Sleep(toNotice)
+		testkit.Pass(toNotice)
 		conn, _ := c.dialRaw()
 		want := func(fields string, code mpreg.Code) {
 			t.Helper()
@@ -82,9 +82,9 @@ func TestBinaryClientThatReportsNothing(t *testing.T) {
 			go func() { received <- readKinds(conn) }()
 			send(func(f *wire.Frame) error { return f.Hello(&wire.Hello{Versions: []int{1}}) })
 			call(1)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 			fault(c)
-			time.Sleep(toNotice)
+			testkit.Pass(toNotice)
 			call(2)
 			if kinds := testkit.Within(t, "the close", received); !slices.Contains(kinds, wire.KindGoaway) || slices.Contains(kinds, wire.KindMove) {
 				t.Errorf("received %v", kinds)

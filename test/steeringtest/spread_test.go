@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // toSpread is longer than clients take to move to a new node.
@@ -40,17 +41,17 @@ func TestClientsSpreadAfterScaling(t *testing.T) {
 			for _, n := range c.Nodes()[3:] {
 				n.Restart()
 			}
-			time.Sleep(30 * time.Second)
+			testkit.Pass(30 * time.Second)
 			if early := dialsOf(all) - before; early > clients/2 {
 				t.Errorf("%d dials within 30 s", early)
 			}
-			time.Sleep(toSpread)
+			testkit.Pass(toSpread)
 			stop()
 			if counts := c.counts(all); slices.Max(counts) > 2*clients/nodes || slices.Min(counts) < 2 {
 				t.Errorf("clients per node: %v", counts)
 			}
 			before = dialsOf(all)
-			time.Sleep(2 * toSpread)
+			testkit.Pass(2 * toSpread)
 			if more := dialsOf(all) - before; more > 0 {
 				t.Errorf("%d dials in a steady cluster", more)
 			}
@@ -75,7 +76,7 @@ func TestClientsThatHaveMovedDoNotCount(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(time.Second)
+		testkit.Pass(time.Second)
 		c.Node(1).Restart()
 		calls.Wait()
 		if counts := c.counts(all); slices.Min(counts) < clients*2/5 {
@@ -96,7 +97,7 @@ func TestClientIsNotDisturbedNeedlessly(t *testing.T) {
 		}
 		stop := c.keepCalling(slices.Concat(direct, fenced))
 		c.restart(1, 2)
-		time.Sleep(3 * toSpread)
+		testkit.Pass(3 * toSpread)
 		stop()
 		if dialsOf(direct) != len(direct) || dialsOf(fenced) > 3*len(fenced) {
 			t.Errorf("%d dials with one URL, and %d with three", dialsOf(direct), dialsOf(fenced))
@@ -111,9 +112,9 @@ func TestClientReturnsFromReferral(t *testing.T) {
 		stop := c.keepCalling([]*client{cl})
 		defer stop()
 		_ = c.Node(0).Stop()
-		time.Sleep(time.Minute)
+		testkit.Pass(time.Minute)
 		c.Node(0).Restart()
-		time.Sleep(toSpread)
+		testkit.Pass(toSpread)
 		if cl.node() != 0 {
 			t.Errorf("the client is on node %d", cl.node())
 		}

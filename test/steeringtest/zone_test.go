@@ -48,7 +48,7 @@ func TestCallsStayInTheirZone(t *testing.T) {
 		wantLocal("at first", 98)
 		c.restart(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11)
 		wantLocal("right after a rolling restart", 0)
-		time.Sleep(toSpread)
+		testkit.Pass(toSpread)
 		wantLocal("minutes later", 98)
 		for _, n := range c.Nodes()[:size] {
 			n.Kill()
@@ -58,7 +58,7 @@ func TestCallsStayInTheirZone(t *testing.T) {
 		for _, n := range c.Nodes()[:size] {
 			n.Restart()
 		}
-		time.Sleep(toSpread)
+		testkit.Pass(toSpread)
 		wantLocal("after its return", 98)
 	})
 }
@@ -66,7 +66,7 @@ func TestCallsStayInTheirZone(t *testing.T) {
 func TestOverloadedZoneOverflows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 6, zones(2), mpregtest.Setup(func(i int, s *mpreg.Server) error {
-			return s.Register("limited", mpreg.Func(func(d time.Duration) { time.Sleep(d) }, mpreg.MaxConcurrent(2)))
+			return s.Register("limited", mpreg.Func(func(d time.Duration) { testkit.Pass(d) }, mpreg.MaxConcurrent(2)))
 		}))
 		cl := c.client(c.urls(0, 1))
 		var callers sync.WaitGroup
@@ -89,14 +89,14 @@ func TestClientsStayAwayFromFullZone(t *testing.T) {
 		c := newCluster(t, 2, zones(1), mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.MaxInFlight = 2 + 100*i }))
 		cl := c.client(c.urls(0, 1))
 		cl.mustCall("work", 0)
-		time.Sleep(time.Minute)
+		testkit.Pass(time.Minute)
 		stop := c.keepCalling(slices.Repeat([]*client{cl}, 5))
-		time.Sleep(4 * time.Minute)
+		testkit.Pass(4 * time.Minute)
 		stop()
 		if cl.node() != 1 {
 			t.Error("the client is still on the full node")
 		}
-		time.Sleep(10 * time.Minute)
+		testkit.Pass(10 * time.Minute)
 		if cl.node() != 0 {
 			t.Error("the client has not returned")
 		}
@@ -132,7 +132,7 @@ func TestOwnPreferenceWins(t *testing.T) {
 				if err != nil || node/2 != 2 {
 					t.Fatalf("the call has run on node %d: %v", node, err)
 				}
-				time.Sleep(5 * time.Second)
+				testkit.Pass(5 * time.Second)
 			}
 			if cl.node()/2 != 2 {
 				t.Errorf("the client is on node %d", cl.node())
@@ -148,7 +148,7 @@ func TestMixedPreferencesDoNotMoveClient(t *testing.T) {
 		for _, zone := range slices.Repeat([]string{"zone=1", "zone=2", "zone=1", "zone=0", "zone=1"}, 40) {
 			_, err := cl.With(mpreg.Prefer(zone)).Call(t.Context(), "work", 0)
 			testkit.Must(t, err)
-			time.Sleep(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials", cl.dialCount())
