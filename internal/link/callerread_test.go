@@ -281,3 +281,37 @@ func TestInterruptedCallerRead(t *testing.T) {
 		}
 	}
 }
+
+// signaler signals each message.
+type signaler struct {
+	link.Handler
+	done chan struct{}
+}
+
+func (s signaler) Message(link.Kind, []byte) { s.done <- struct{}{} }
+
+// A function keeps reading its own input stream if the items are larger than the input buffer.
+func TestCallerReadsLargeItems(t *testing.T) {
+	const size, wanted = 32 << 10, 4
+	server, peer := newHost(t, link.Config{PingInterval: -1, MayPark: func() bool { return true }}, false).peer(t, false)
+	if _, callerReads := server.FastPaths(); !callerReads {
+		t.Skip("callers do not read on this system")
+	}
+	handler := signaler{newInbox(), make(chan struct{}, 1)}
+	serve(t, server, handler)
+	frame := binary.BigEndian.AppendUint16([]byte{0x82, 0xfe}, size)
+	frame = append(frame, make([]byte, 4+size)...)
+	for sent, inRow := 0, 0; inRow < wanted; sent++ {
+		if sent == 20_000 {
+			t.Fatalf("a caller never read %d items in a row", wanted)
+		}
+		before := server.ReadByCallers()
+		_, err := peer.NetConn().Write(frame)
+		check(t, err)
+		server.ReadUntil(t.Context(), handler.done)
+		<-handler.done
+		if inRow++; server.ReadByCallers() == before {
+			inRow = 0
+		}
+	}
+}

@@ -3,7 +3,7 @@ package link
 import "github.com/mpreg/mpreg/internal/bulk"
 
 const (
-	// maxInputBuffer is the size of a pooled input buffer. Larger messages bypass it.
+	// maxInputBuffer is the size of a pooled input buffer. Larger messages bypass it; but see [reader.fastLimit].
 	maxInputBuffer = 16 << 10
 
 	// waitBuffer is the size of the buffer in which a link waits for input if it has no [socketReader].
@@ -29,10 +29,12 @@ func (b *inputBuffer) empty() bool { return b.from == b.to }
 
 // reserve makes room for n unread bytes in pooled memory, and returns the free space.
 func (b *inputBuffer) reserve(n int) []byte {
-	switch {
-	case b.pooled == nil:
-		b.pooled = bulk.Get(maxInputBuffer)[:maxInputBuffer]
+	switch size := max(n, b.to-b.from, maxInputBuffer); {
+	case len(b.pooled) < size:
+		smaller := b.pooled
+		b.pooled = bulk.Get(size)[:size]
 		b.move(b.pooled)
+		bulk.Put(smaller)
 	case b.empty(), b.from+n > len(b.buf):
 		b.move(b.buf)
 	}
