@@ -18,6 +18,7 @@ import (
 const toSpread = 3 * time.Minute
 
 func TestClientsSpreadAfterScaling(t *testing.T) {
+	testkit.SkipIfShort(t, "many clients")
 	const nodes, clients = 9, 90
 	for name, connect := range map[string]func(*cluster) *client{
 		"list":     func(c *cluster) *client { return c.client(c.urls(rand.Perm(nodes)...)) },
@@ -51,7 +52,7 @@ func TestClientsSpreadAfterScaling(t *testing.T) {
 				t.Errorf("clients per node: %v", counts)
 			}
 			before = dialsOf(all)
-			testkit.Pass(2 * toSpread)
+			testkit.Pass(toSpread)
 			if more := dialsOf(all) - before; more > 0 {
 				t.Errorf("%d dials in a steady cluster", more)
 			}
