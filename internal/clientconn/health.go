@@ -32,7 +32,6 @@ func (c *Conn) serve(l *link.Link) error {
 	if cl == nil {
 		return l.Err()
 	}
-	c.history.visit(c.visitKey(cl.target))
 	for {
 		if err := await(cl, cl.activity.resumed); err != nil {
 			return err

@@ -7,12 +7,15 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// CutOff reports whether this node is isolated, or has recently lost half of its cluster. Other nodes may then run calls
+// CutOff reports whether this node is isolated, or has recently lost most of its cluster. Other nodes may then run calls
 // that it cannot. It is cheap enough for every call, and up to one tick out of date.
 func (c *Cluster) CutOff() bool { return c.cutOff.Load() }
 
 // MissesNodes is like CutOff, but also true if any node has failed, until a node joins while none is listed as failed.
 func (c *Cluster) MissesNodes() bool { return c.cutOff.Load() || c.anyFailed.Load() }
+
+// Alive returns the number of nodes that this one considers alive, including itself.
+func (c *Cluster) Alive() int { return 1 + int(c.peersAlive.Load()) }
 
 // Stalling reports whether this node keeps pausing; see [gossip.Machine.Stalling].
 func (c *Cluster) Stalling() bool { return c.stalling.Load() }
@@ -40,8 +43,9 @@ func (c *Cluster) countFailures(joined bool) {
 	for _, f := range failed {
 		count += toInt(f)
 	}
-	c.outnumbered = 2*count >= len(failed)
-	if count > 0 || joined { // a partition may outlast the memory of its nodes
+	c.outnumbered = 2*count > len(failed)
+	c.peersAlive.Store(int32(len(failed) - count - 1)) //nolint:gosec // the number of members is limited
+	if count > 0 || joined {                           // a partition may outlast the memory of its nodes
 		c.anyFailed.Store(count > 0)
 	}
 }

@@ -12,30 +12,23 @@ const movePrefix = "mpreg.move."
 
 // Mobility is what a client that follows [Move] messages says about itself in its opening handshake.
 type Mobility struct {
-	URLs   int // how many it is configured with, or 0 if it has dialed a referral
-	Visits int // its recent connections to the dialed URL
-
+	URLs      int    // how many it is configured with, or 0 if it has dialed a referral
 	Home      string // from the last Move that had one
 	Condition string // from the Move that this connection follows, if any
 }
 
 // Subprotocol returns the subprotocol that carries m.
 func (m Mobility) Subprotocol() string {
-	return fmt.Sprintf("%s%d.%d.%s.%s", movePrefix, m.URLs, m.Visits, m.Home, m.Condition)
+	return fmt.Sprintf("%s%d.%s.%s", movePrefix, m.URLs, m.Home, m.Condition)
 }
 
 // FindMobility returns the first valid Mobility among the subprotocols that a client offers.
 func FindMobility(subprotocols []string) (m Mobility, ok bool) {
 	for _, name := range subprotocols {
 		rest, found := strings.CutPrefix(name, movePrefix)
-		fields := strings.SplitN(rest, ".", 5) // a later version may add more
-		if !found || len(fields) < 4 {
-			continue
-		}
-		urls, urlsErr := strconv.Atoi(fields[0])
-		visits, visitsErr := strconv.Atoi(fields[1])
-		if urlsErr == nil && visitsErr == nil {
-			return Mobility{URLs: urls, Visits: visits, Home: fields[2], Condition: fields[3]}, true
+		fields := strings.SplitN(rest, ".", 4) // a later version may add more
+		if urls, err := strconv.Atoi(fields[0]); found && len(fields) >= 3 && err == nil {
+			return Mobility{URLs: urls, Home: fields[1], Condition: fields[2]}, true
 		}
 	}
 	return Mobility{}, false

@@ -23,7 +23,7 @@ func (n *node) clients() int {
 }
 
 // untilMoved repeats a scenario until it reports that a client has moved. If the machine stalls, the other node may count
-// as no better.
+// as no better, or accept the client too late.
 func (c *cell) untilMoved(attempt func() bool) {
 	c.Helper()
 	for range 8 {
@@ -35,23 +35,27 @@ func (c *cell) untilMoved(attempt func() bool) {
 }
 
 func leavesCutOffNode(c *cell) {
-	c.ownCluster(mpreg.Config{})
-	host := c.executingNode()
-	c.connectWithSpare(host)
-	c.entry.network.refusesDials.Store(true)
-	host.network.refusesDials.Store(true)
-	testkit.Eventually(c, "the node is isolated", func() bool {
-		for _, conn := range host.network.connections() {
-			_ = conn.Close()
+	c.untilMoved(func() bool {
+		c.ownCluster(mpreg.Config{})
+		host := c.executingNode()
+		c.connectWithSpare(host)
+		c.entry.network.refusesDials.Store(true)
+		host.network.refusesDials.Store(true)
+		testkit.Eventually(c, "the node is isolated", func() bool {
+			for _, conn := range host.network.connections() {
+				_ = conn.Close()
+			}
+			return c.entry.Status().Isolated
+		})
+		p := c.newProbe()
+		if got := c.do(call("record", p.key, 0)); got.Err != nil {
+			c.Log(got)
+			return false
 		}
-		return c.entry.Status().Isolated
+		c.wantRuns(p, 1)
+		c.wantError(c.do(call("missing")), mpreg.NotFound, no)
+		return true
 	})
-	p := c.newProbe()
-	if got := c.do(call("record", p.key, 0)); got.Err != nil {
-		c.Fatal(got)
-	}
-	c.wantRuns(p, 1)
-	c.wantError(c.do(call("missing")), mpreg.NotFound, no)
 }
 
 func leavesPausingNode(c *cell) {

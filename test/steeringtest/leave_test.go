@@ -68,8 +68,8 @@ func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 	}
 	for fault, setUp := range faults {
 		for kind, do := range remoteWork {
-			if fault == "half" && kind == "CallAll" {
-				continue // each half lacks the other
+			if fault == "half" && (kind == "CallAll" || kind == "pinned call") {
+				continue // neither half sees more nodes
 			}
 			inBubble(t, fault+"/"+kind, func(t *testing.T) {
 				cl := setUp(t)
@@ -92,8 +92,8 @@ func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *client 
 	return cl
 }
 
-// TestFailureMovesClient has a partition that outlasts the nodes' memory of each other.
-func TestFailureMovesClient(t *testing.T) {
+// TestLongPartition has a partition that outlasts the nodes' memory of each other.
+func TestLongPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := partitionedFor(t, 12*time.Minute, 4, 0, 1)
 		cl.wantCode("remtoe", mpreg.NotFound)
@@ -101,10 +101,48 @@ func TestFailureMovesClient(t *testing.T) {
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials for a mistyped name", cl.dialCount())
 		}
-		cl.wantCode("remote", mpreg.NotFound)
-		testkit.Pass(time.Second)
 		cl.mustCall("remote", 0)
 	})
+}
+
+// TestIsolatedAfterCrash has healthy nodes that have lost half of the cluster too.
+func TestIsolatedAfterCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		cl := c.client(c.urls(0, 1, 2, 3, 4))
+		cl.mustCall("work", 0)
+		c.Node(3).Kill()
+		c.Node(4).Kill()
+		c.WaitConverged()
+		c.Partition([]int{0})
+		testkit.Pass(toNotice)
+		testkit.Must(t, remoteWork["CallAll"](t.Context(), cl.Client))
+	})
+}
+
+// TestSurvivorsKeepServing has dead nodes whose addresses do not respond. Calls that miss them must not delay the others.
+func TestSurvivorsKeepServing(t *testing.T) {
+	for _, survivors := range []int{1, 2} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 6)
+			cl := c.client(c.urls(0, 1, 2, 3, 4, 5), mpreg.Timeout(100*time.Millisecond))
+			cl.mustCall("work", 0)
+			for _, n := range c.Nodes()[survivors:] {
+				n.Freeze()
+			}
+			testkit.Pass(toNotice)
+			for range 100 {
+				failing := testkit.Later(func() (any, error) { return nil, cl.call("remote", 0) })
+				testkit.Pass(10 * time.Millisecond)
+				cl.mustCall("work", 0)
+				<-failing
+				testkit.Pass(time.Second)
+			}
+			if cl.node() != 0 {
+				t.Errorf("the client is on node %d", cl.node())
+			}
+		})
+	}
 }
 
 // TestOutageDoesNotMoveClient has a function that no node can run any more.

@@ -55,6 +55,10 @@ func TestJSONClientThatReportsNothing(t *testing.T) {
 		want(`"wait_for_route":true,"timeout_ms":100,`+remote, mpreg.DeadlineExceeded)
 		want(`"cmds":[{"name":"a","fun":"remote","args":[0],"optional":{"fallback":0}}]`, 0)
 		want(`"cmds":[{"name":"a","fun":"work","args":[0]}]`, 0)
+
+		conn, _ = c.dialRaw() // as a client that has found no other node
+		want(`"wait_for_route":true,"timeout_ms":60000,`+remote, mpreg.DeadlineExceeded)
+		want(remote, mpreg.NotFound)
 	})
 }
 
@@ -112,7 +116,7 @@ func TestHandshakeWithCondition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, zones(1), mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.ClusterID = "c" }))
 		move := func(condition string) string {
-			return "mpreg.move.2.0.." + base64.RawURLEncoding.EncodeToString([]byte(condition))
+			return "mpreg.move.2.." + base64.RawURLEncoding.EncodeToString([]byte(condition))
 		}
 		const accepted, declined = http.StatusSwitchingProtocols, http.StatusConflict
 		for _, row := range []struct {
@@ -123,9 +127,12 @@ func TestHandshakeWithCondition(t *testing.T) {
 			{move(`{"cluster":"c","fewer_than":1}`), declined},
 			{move(`{"cluster":"c","locs":["zone=0"]}`) + ".future", accepted},
 			{move(`{"cluster":"c","locs":["zone=1"]}`), declined},
+			{move(`{"cluster":"c","nodes":2}`), declined},
+			{move(`{"cluster":"c","function":"work"}`), accepted},
+			{move(`{"cluster":"c","function":"remote"}`), declined},
 			{move(`{"cluster":"other"}`), declined},
 			{move(`[`), declined},
-			{"mpreg.move.2.0.!.", accepted},
+			{"mpreg.move.2.!.", accepted},
 			{"mpreg.move.x", accepted},
 		} {
 			if _, got := c.dialRaw("mpreg", row.subprotocol); got != row.want {

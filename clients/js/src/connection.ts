@@ -155,15 +155,17 @@ export class Connection {
   async #follow(link: Link, move: Incoming): Promise<void> {
     if (move.home) this.#order.home = move.home;
     const mayMove = () => this.current() === link && !this.workers;
-    if (!move.condition || this.#moving || !mayMove()) return;
+    if (!move.condition || this.#moving) return;
     this.#moving = true;
-    const better = await dialBetter(this.config, this.#order, link, move, this.closing).catch(() => undefined);
+    const better = mayMove() ? await dialBetter(this.config, this.#order, link, move, this.closing).catch(() => undefined) : undefined;
     this.#moving = false;
-    if (!better) return;
-    if (!mayMove()) return better.close("the link is no longer needed");
+    if (!better || !mayMove()) {
+      better?.close("the link is no longer needed");
+      return link.send('{"role":"stayed"}');
+    }
     this.#order.connected([better.url]);
     this.#adopt(better);
-    link.send('{"role":"moved"}'); // or the node would still count this client
+    link.send('{"role":"moved"}');
     link.retire("another node serves the client better");
   }
 

@@ -39,7 +39,7 @@ export async function dial(config: Config, order: URLOrder, signal: AbortSignal)
 
   async function attempt(url: string, count: number): Promise<void> {
     try {
-      const link = await Link.open(url, target, config, finished.signal, { lookup, mobility: order.subprotocol(url, urls) });
+      const link = await Link.open(url, target, config, finished.signal, { lookup, mobility: order.subprotocol(urls) });
       if (finished.signal.aborted) link.close("another node responded first");
       else winner.resolve(link);
       finished.abort();
@@ -70,10 +70,10 @@ export async function dialBetter(config: Config, order: URLOrder, current: Link,
   const { condition, dials = 0 } = move;
   const target = await readTarget(config);
   const lookup = await shufflingLookup();
+  const mobility = order.subprotocol(target.urls, condition);
   const others = shuffled(target.urls.filter((url) => url !== current.url)).slice(0, dials);
   for (const url of others.length > 0 ? others : Array<string>(dials).fill(current.url)) { // a sole URL may lead to another node each time
     if (current.state !== "active") break;
-    const mobility = order.subprotocol(url, target.urls, condition);
     const link = await Link.open(url, target, config, signal, { lookup, mobility }).catch(() => undefined);
     if (link) return link;
   }

@@ -7,9 +7,6 @@ import type { LookupFunction } from "node:net";
 
 export type AddressLookup = LookupFunction;
 
-/** How long a link must last for those before it to be forgotten. */
-const visitMemory = 10_000;
-
 /**
  * Puts the URLs that were tried last. So one that hangs does not delay the next failover, and a series of short-lived
  * links visits every URL before it repeats one.
@@ -17,8 +14,6 @@ const visitMemory = 10_000;
 export class URLOrder {
   #last: string[] = []; // tried by the last successful dial, ending with the one that connected
   #tried: string[] = []; // tried since the dial that opened the last stable link, oldest first
-  #visits = new Map<string, number>(); // recent connections to each URL
-  #connectedAt = -Infinity;
   /** From the last node that has named one. Only nodes know what it means. */
   home = "";
 
@@ -28,7 +23,6 @@ export class URLOrder {
 
   /** Returns the order for a dial. The configured URLs may change from one dial to the next. */
   next(configured: readonly string[]): string[] {
-    if (performance.now() - this.#connectedAt >= visitMemory) this.#visits = new Map(this.#last.slice(-1).map((url) => [url, 1]));
     const untried = [...new Set(configured)].filter((url) => !this.#tried.includes(url));
     if (!this.hasConnected) return untried;
     return [...shuffled(untried), ...this.#tried.filter((url) => configured.includes(url))];
@@ -36,16 +30,13 @@ export class URLOrder {
 
   /** Records the URLs that a successful dial has tried. */
   connected(tried: string[]): void {
-    const url = tried.at(-1) ?? "";
-    this.#visits.set(url, (this.#visits.get(url) ?? 0) + 1);
-    this.#connectedAt = performance.now();
     this.#last = tried;
     this.#tried = [...this.#tried.filter((url) => !tried.includes(url)), ...tried];
   }
 
-  /** Returns the subprotocol that lets the node at url decide whether the client should move. */
-  subprotocol(url: string, configured: readonly string[], condition = ""): string {
-    return `mpreg.move.${new Set(configured).size}.${this.#visits.get(url) ?? 0}.${this.home}.${condition}`;
+  /** Returns the subprotocol that lets a node decide whether the client should move. */
+  subprotocol(configured: readonly string[], condition = ""): string {
+    return `mpreg.move.${new Set(configured).size}.${this.home}.${condition}`;
   }
 
   /** Forgets all but the last dial. The nodes that were lost before it may be back. */

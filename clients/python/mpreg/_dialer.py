@@ -76,7 +76,7 @@ class Dialer:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
         subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else ["mpreg"]
         if handler is None:  # a worker does not move
-            subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self._order.visits[index]}.{self.home}.{condition}")
+            subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self.home}.{condition}")
         websocket = await open_websocket(
             url,
             self._tls,

@@ -6,7 +6,6 @@ import random
 import time
 
 STABLE_AFTER = 1.0  # seconds
-VISIT_MEMORY = 10.0  # seconds that a connection must last for those before it to be forgotten
 
 # Processes that call random.seed, or that were forked from one parent, must not all choose alike.
 shuffle = random.SystemRandom().shuffle
@@ -25,7 +24,6 @@ class URLOrder:
         self._last: list[int] = []  # tried by the last successful dial, ending with the one that connected
         self._tried: list[int] = []  # tried since the dial that opened the last stable connection, oldest first
         self._connected_at = 0.0
-        self.visits = [0] * count  # recent connections to each URL
 
     @property
     def has_connected(self) -> bool:
@@ -36,8 +34,6 @@ class URLOrder:
         """Returns the order for a dial. Without failover, the URL that connected last comes first."""
         if time.monotonic() - self._connected_at >= STABLE_AFTER:
             self._tried = self._last  # the nodes that were lost earlier may be back
-        if not failover or time.monotonic() - self._connected_at >= VISIT_MEMORY:
-            self.visits = [int(failover and [index] == self._last[-1:]) for index in range(self._count)]
         tried = self._tried
         untried = [index for index in range(self._count) if index not in tried]
         if tried:
@@ -47,6 +43,5 @@ class URLOrder:
     def connected(self, tried: list[int]) -> None:
         """Records the URLs that a successful dial has tried."""
         self._connected_at = time.monotonic()
-        self.visits[tried[-1]] += 1
         self._last = tried
         self._tried = [index for index in self._tried if index not in tried] + tried

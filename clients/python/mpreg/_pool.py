@@ -113,10 +113,10 @@ class Pool:
 
     async def _move(self, current: Connection, message: Message) -> None:
         if (better := await self._dialer.move(current, message)) is None:
-            return
-        if current is self.usable():
+            current.send('{"role":"stayed"}')
+        elif current is self.usable():
             self._adopt(better)
-            current.send('{"role":"moved"}')  # or the node would still count this client
+            current.send('{"role":"moved"}')
             current.leave(move_unwritten=False)
         else:
             better.close()

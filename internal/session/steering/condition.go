@@ -11,9 +11,10 @@ import (
 type condition struct {
 	Cluster   string   `json:"cluster,omitempty"`
 	Not       string   `json:"not,omitempty"`        // the ID of the client's current node
+	At        []string `json:"at,omitempty"`         // the locs of the following
+	Function  string   `json:"function,omitempty"`   // that it must be able to run; then nothing below counts
 	Locs      []string `json:"locs,omitempty"`       // required resources
-	Function  string   `json:"function,omitempty"`   // that it must be able to run; if empty, it must not be cut off
-	At        []string `json:"at,omitempty"`         // the locs of Function
+	Nodes     int      `json:"nodes,omitempty"`      // the least that it must see alive, so that it is not cut off
 	FewerThan int      `json:"fewer_than,omitempty"` // clients; 0 allows any number
 }
 
