@@ -1,34 +1,51 @@
 package cluster
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// CutOff reports whether this node is isolated, or has recently lost most of its cluster. Other nodes may then run calls
-// that it cannot. It is cheap enough for every call, and up to one tick out of date.
-func (c *Cluster) CutOff() bool { return c.cutOff.Load() }
+// condition is how much of its cluster a node reaches. Its atomics are cheap enough for every call, and up to one tick out of
+// date. The other fields are guarded by Cluster.mu.
+type condition struct {
+	alone, outnumbered, incomplete, stalling atomic.Bool
 
-// MissesNodes is like CutOff, but also true if any node has failed, until a node joins while none is listed as failed.
-func (c *Cluster) MissesNodes() bool { return c.cutOff.Load() || c.anyFailed.Load() }
+	peersAlive atomic.Int64
+	whole      int64 // peersAlive when the cluster was last complete
+}
 
-// Alive returns the number of nodes that this one considers alive, including itself.
-func (c *Cluster) Alive() int { return 1 + int(c.peersAlive.Load()) }
+// Alone is like [Cluster.Isolated], but may be out of date.
+func (c *Cluster) Alone() bool { return c.condition.alone.Load() }
+
+// CutOff reports whether this node is isolated, or has recently lost most of its cluster.
+func (c *Cluster) CutOff() bool { return c.Alone() || c.condition.outnumbered.Load() }
+
+// MissesNodes reports whether this node is isolated, or any other has failed and is not replaced.
+func (c *Cluster) MissesNodes() bool { return c.Alone() || c.condition.incomplete.Load() }
+
+// Alive returns the number of nodes that this one reaches, including itself.
+func (c *Cluster) Alive() int {
+	if c.Alone() {
+		return 1
+	}
+	return 1 + int(c.condition.peersAlive.Load())
+}
 
 // Stalling reports whether this node keeps pausing; see [gossip.Machine.Stalling].
-func (c *Cluster) Stalling() bool { return c.stalling.Load() }
+func (c *Cluster) Stalling() bool { return c.condition.stalling.Load() }
 
 // updateCondition runs after each event of the gossip machine. c.mu must be held.
 func (c *Cluster) updateCondition(now time.Duration, fx *effects) {
-	c.cutOff.Store(c.outnumbered || c.isolated())
+	c.condition.alone.Store(c.isolated())
 	stalling := c.machine.Stalling(now)
-	fx.stalled = !c.stalling.Swap(stalling) && stalling
+	fx.stalled = !c.condition.stalling.Swap(stalling) && stalling
 }
 
 // countFailures runs after membership events. It counts addresses, so that a restart makes up for a crash. c.mu must be held.
-func (c *Cluster) countFailures(joined bool) {
+func (c *Cluster) countFailures() {
 	failed := map[string]bool{c.node.URL(): false}
 	for _, m := range c.members {
 		address := m.ID
@@ -43,11 +60,14 @@ func (c *Cluster) countFailures(joined bool) {
 	for _, f := range failed {
 		count += toInt(f)
 	}
-	c.outnumbered = 2*count > len(failed)
-	c.peersAlive.Store(int32(len(failed) - count - 1)) //nolint:gosec // the number of members is limited
-	if count > 0 || joined {                           // a partition may outlast the memory of its nodes
-		c.anyFailed.Store(count > 0)
+	s, peers := &c.condition, int64(len(failed)-count-1)
+	incomplete := count > 0 || s.incomplete.Load() && peers < s.whole // a partition may outlast the memory of its nodes
+	if !incomplete {
+		s.whole = peers
 	}
+	s.incomplete.Store(incomplete)
+	s.outnumbered.Store(2*count > len(failed))
+	s.peersAlive.Store(peers)
 }
 
 // HasPeerWith reports whether another node is alive and has all of the given resources.

@@ -153,6 +153,18 @@ func (n *network) connections() []net.Conn {
 	return slices.Clone(n.conns)
 }
 
+// disconnect closes the connections between two networks.
+func (n *network) disconnect(other *network) {
+	for _, conn := range n.connections() {
+		isOtherEnd := func(end net.Conn) bool {
+			return end.LocalAddr().String() == conn.RemoteAddr().String() && end.RemoteAddr().String() == conn.LocalAddr().String()
+		}
+		if slices.ContainsFunc(other.connections(), isOtherEnd) {
+			_ = conn.Close()
+		}
+	}
+}
+
 func (n *network) cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

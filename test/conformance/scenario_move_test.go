@@ -38,13 +38,14 @@ func leavesCutOffNode(c *cell) {
 	c.untilMoved(func() bool {
 		c.ownCluster(mpreg.Config{})
 		host := c.executingNode()
+		third := c.addNode(settings{}, false)
+		testkit.Eventually(c, "the host is ready", func() bool { return host.Status().Ready })
 		c.connectWithSpare(host)
+		c.entry.network.refusesAccepts.Store(true)
 		c.entry.network.refusesDials.Store(true)
-		host.network.refusesDials.Store(true)
 		testkit.Eventually(c, "the node is isolated", func() bool {
-			for _, conn := range host.network.connections() {
-				_ = conn.Close()
-			}
+			host.network.disconnect(c.entry.network)
+			third.network.disconnect(c.entry.network)
 			return c.entry.Status().Isolated
 		})
 		p := c.newProbe()

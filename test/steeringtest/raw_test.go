@@ -2,8 +2,10 @@ package steeringtest_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -137,6 +139,38 @@ func TestHandshakeWithCondition(t *testing.T) {
 		} {
 			if _, got := c.dialRaw("mpreg", row.subprotocol); got != row.want {
 				t.Errorf("%s: status %d, want %d", row.subprotocol, got, row.want)
+			}
+		}
+	})
+}
+
+// TestConditionRevealsNothing: a peer learns whether a node meets a condition only once it has authenticated, and nothing about
+// functions if it may not be allowed to call them.
+func TestConditionRevealsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+			return []mpreg.ServerOption{
+				mpreg.WithAuthenticator(func(_ context.Context, credentials mpreg.Credentials) (mpreg.Identity, error) {
+					if credentials.Token != "secret" {
+						return mpreg.Identity{}, errors.New("unknown token")
+					}
+					return mpreg.Identity{Name: "ada"}, nil
+				}),
+				mpreg.WithAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil }),
+			}
+		}))
+		for fields, want := range map[string]mpreg.Code{
+			`"nodes":1`: 0, `"nodes":2`: mpreg.Unavailable, `"function":"work"`: mpreg.Unavailable, `"function":"none"`: mpreg.Unavailable,
+		} {
+			condition := fmt.Appendf(nil, `{"cluster":%q,%s}`, mpreg.DefaultClusterID, fields)
+			conn, status := c.dialRaw("mpreg", "mpreg.move.2.."+base64.RawURLEncoding.EncodeToString(condition))
+			if conn == nil {
+				t.Fatalf("%s: status %d", fields, status)
+			}
+			testkit.Must(t, conn.WriteJSON(map[string]string{"role": "auth", "u": "0", "token": "secret"}))
+			var response struct{ Error struct{ Code mpreg.Code } }
+			if testkit.Must(t, conn.ReadJSON(&response)); response.Error.Code != want {
+				t.Errorf("%s: got the code %d, want %d", fields, response.Error.Code, want)
 			}
 		}
 	})
