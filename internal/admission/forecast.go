@@ -41,8 +41,10 @@ const (
 	roundDecay   = 2
 	timeoutDecay = 8
 
-	// A round that is this many times quicker than the large results may have ended before their calls arrived.
+	// A round that is this many times quicker than the large results may have ended before their calls arrived. A forecast
+	// outlasts dozens of those, so maxQuick keeps them from adding up to a long delay.
 	quickRound = 16
+	maxQuick   = 20 * time.Millisecond
 )
 
 // timeout returns how long a round may last after its latest call has started.
