@@ -61,7 +61,7 @@ func (m *model) start() {
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(context.Background())
 	go func() {
-		err := m.sem.Acquire(ctx, 0, &m.queued)
+		err := m.sem.Acquire(ctx, Entrant{}, &m.queued)
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if err != nil {
@@ -159,14 +159,14 @@ func TestSemaphoreModel(t *testing.T) {
 func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sem := NewSemaphore(1, 5)
-		if err := sem.Acquire(t.Context(), 0, new(observe.Counters)); err != nil {
+		if err := sem.Acquire(t.Context(), Entrant{}, new(observe.Counters)); err != nil {
 			t.Fatal(err)
 		}
 		for range 200 {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			var both sync.WaitGroup
 			both.Go(func() {
-				if err := sem.Acquire(ctx, 0, new(observe.Counters)); err == nil {
+				if err := sem.Acquire(ctx, Entrant{}, new(observe.Counters)); err == nil {
 					sem.Release()
 				} else if !errors.Is(err, rpcerr.DeadlineExceeded) {
 					t.Errorf("the call that timed out: %v", err)
@@ -174,7 +174,7 @@ func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 			})
 			synctest.Wait()
 			both.Go(func() {
-				if err := sem.Acquire(t.Context(), 0, new(observe.Counters)); err != nil {
+				if err := sem.Acquire(t.Context(), Entrant{}, new(observe.Counters)); err != nil {
 					t.Errorf("the next call: %v", err)
 				}
 			})

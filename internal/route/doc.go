@@ -1,14 +1,14 @@
 // Package route selects the node that runs a call. It tracks each node's functions,
-// latency and error rate, and picks a matching node with a low expected latency.
+// and picks a matching node that is healthy and has few calls in flight.
 //
-// The package does no I/O, starts no goroutines and reads time only from [Local.Clock].
+// The package does no I/O, starts no goroutines and reads time from [Local.Clock].
 //
 // # Model
 //
 // A [Node] provides functions, each with a set of locs (labels for the data or device that
 // the function uses). A node may also have resources: locs that apply to all its
-// functions. A [Target] is one function with particular locs on one node, and its
-// [Health] summarizes recent calls. A [Table] holds the targets from the catalogs of all
+// functions. A [Target] is one function with particular locs on one node. Each
+// [Call] updates its health; see package outlier. A [Table] holds the targets from the catalogs of all
 // remote nodes, in groups with the same function, locs and resources. It does not store
 // the functions of the [Local] node, but looks them up on demand.
 //
@@ -19,14 +19,12 @@
 //   - If the query has a key, rendezvous hashing decides.
 //   - If the query lists nodes that hold the call's inputs, the candidate that holds the
 //     most bytes wins.
-//   - Otherwise the less loaded of two candidates wins: the local one and a random remote
-//     one, or two random remote ones if there is no local candidate. Load is (calls in
-//     flight + 1) × latency, with a penalty for the higher error rate. The other
-//     candidate still gets an occasional call, so that its recovery is detected.
+//   - Otherwise the one of two random candidates with fewer calls in flight wins, unless
+//     a hop would be wasted.
 //
 // If every candidate was tried, is ejected or is suspect, the matching targets with the
-// next fewest extra locs become the candidates. A target's [Capacity] tells the caller of
-// Choose whether to look for another.
+// next fewest extra locs become the candidates. [Target.Full] tells the caller of Choose
+// whether to look for another.
 //
 // # Lookup
 //

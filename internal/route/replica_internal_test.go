@@ -63,7 +63,7 @@ func TestAnyReplicaTakesOver(t *testing.T) {
 		if reason != Found {
 			return
 		}
-		if rank, ok := ranks[c.Target.Node]; !ok || best < math.MaxInt && (rank != best || !c.Target.Healthy()) {
+		if rank, ok := ranks[c.Target.Node]; !ok || best < math.MaxInt && (rank != best || !c.Usable()) {
 			rt.Fatalf("got node %s of rank %d, want a healthy one of rank %d", c.Target.Node.ID, rank, best)
 		}
 	})

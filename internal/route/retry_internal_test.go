@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/mpreg/mpreg/internal/rpcerr/verdict"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
@@ -182,5 +183,29 @@ func TestHistogramConcurrent(t *testing.T) {
 	}
 	if total := q.total.Load(); total != sum || total <= 0 {
 		t.Errorf("a total of %d, and %d durations in buckets", total, sum)
+	}
+}
+
+func TestRetriesAfterOverload(t *testing.T) {
+	var b Budgets
+	retry := func(fits bool, then verdict.Verdict) bool {
+		var r Retries
+		r.Add(verdict.Overloaded)
+		defer r.Add(then)
+		return r.Pay(&b, "f", Prospect{Fits: fits})
+	}
+	for retry(false, verdict.Overloaded) {
+	}
+	for range 1000 {
+		if !retry(true, verdict.Failed) {
+			t.Fatal("a move to an idle target needs budget")
+		}
+	}
+	rejected := 0
+	for retry(true, verdict.Overloaded) {
+		rejected++
+	}
+	if other, shared := b.overloadOf("g").Remaining(), b.Remaining(); rejected != 20 || other != 100 || shared != 100 {
+		t.Errorf("%d moves were rejected; retries left: %d for g, %d for other failures", rejected, other, shared)
 	}
 }

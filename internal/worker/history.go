@@ -3,17 +3,14 @@ package worker
 import (
 	"time"
 
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/rpcerr/verdict"
 )
 
-const (
-	// maxAttempts limits the number of local workers tried for one call.
-	maxAttempts = 4
-
-	// maxMismatches more workers may reject a call's arguments. Their declarations are not binding, so
-	// during an upgrade only trying finds one that accepts them.
-	maxMismatches = 12
-)
+// maxMismatches workers beyond [route.MaxAttempts] may reject a call's arguments. Their declarations are not binding, so
+// during an upgrade only trying finds one that accepts them.
+const maxMismatches = 12
 
 // A history summarizes the failed attempts of a call at the workers of one group.
 type history struct {
@@ -22,12 +19,14 @@ type history struct {
 
 	tried      []*Worker
 	mismatches int
+	retries    route.Retries
 	failure    *rpcerr.Error // nil before the first attempt has failed
 	crashed    time.Time     // the start of the attempt whose worker crashed; zero if none has
 }
 
 // add records a failed attempt in the slot s, and reports whether another may follow.
-func (h *history) add(s *slot, start time.Time, err *rpcerr.Error) bool {
+func (h *history) add(s *slot, start time.Time, outcome verdict.Verdict, err *rpcerr.Error) bool {
+	h.retries.Add(outcome)
 	if rpcerr.CrashesOf(err) > 0 {
 		if h.suspected() {
 			h.failure = rpcerr.FatalCallError()
@@ -36,22 +35,22 @@ func (h *history) add(s *slot, start time.Time, err *rpcerr.Error) bool {
 		h.crashed = start
 	}
 	h.tried = append(h.tried, s.member.worker)
-	if h.failure == nil || isMismatch(h.failure) || err.Executed != rpcerr.ExecutedNo {
+	if h.failure == nil || verdict.Of(h.failure) == verdict.Mismatched || err.Executed != rpcerr.ExecutedNo {
 		h.failure = err
 	}
-	if isMismatch(err) {
+	if outcome == verdict.Mismatched {
 		h.mismatches++
 	}
 	switch {
-	case rpcerr.IsLost(err) && !s.offer.Idempotent:
+	case outcome == verdict.Lost && !s.offer.Idempotent:
 		h.failure = notIdempotent(err)
 		return false
-	case h.call.emitted, len(h.tried) >= maxAttempts+min(h.mismatches, maxMismatches):
+	case h.call.emitted, len(h.tried) >= route.MaxAttempts+min(h.mismatches, maxMismatches):
 		return false
 	case h.call.Crashes.Hedged && h.suspected(): // the other attempt may cost the second worker
 		return false
 	}
-	return isMismatch(err) || rpcerr.Retryable(err) || rpcerr.IsLost(err) && h.idempotent
+	return outcome == verdict.Mismatched || rpcerr.Retryable(err) || outcome == verdict.Lost && h.idempotent
 }
 
 // suspected reports whether the call has had a crash, here or on another node.
@@ -68,12 +67,6 @@ func (h *history) error() *rpcerr.Error {
 		return h.failure.WithCrashes(1)
 	}
 	return h.failure
-}
-
-// isMismatch reports whether a worker rejected a call's arguments without running the function.
-// Retrying it is free, because it does not indicate a worker in trouble.
-func isMismatch(e *rpcerr.Error) bool {
-	return e.Code == rpcerr.InvalidArgument && e.Executed == rpcerr.ExecutedNo
 }
 
 // notIdempotent marks e so that the routing node does not retry. That node's catalog may date from

@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/rpcerr/verdict"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -19,7 +20,7 @@ func newCallState() *callState { return &callState{ExternalCall: new(registry.Ex
 
 func TestCanceledSuspectGivesUpItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &group{name: "f", counters: new(observe.Counters), isolation: new(isolation)}
+		g := &group{name: "f", counters: new(observe.Counters), isolation: new(isolation), clock: stoppedClock}
 		only := &Worker{node: &nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}}
 		g.add(only, workerOffer{WorkerOffer: wire.WorkerOffer{Function: "f"}})
 		newSuspect := func() *suspect { return &suspect{group: g, call: newCallState(), started: time.Now()} }
@@ -43,7 +44,10 @@ func TestCanceledSuspectGivesUpItsTurn(t *testing.T) {
 }
 
 func TestCallsAvoidWorkerWithSuspect(t *testing.T) {
-	busy, isolating := &member{worker: new(Worker)}, &member{worker: new(Worker)}
+	g := &group{clock: stoppedClock}
+	g.add(new(Worker), workerOffer{})
+	g.add(new(Worker), workerOffer{})
+	busy, isolating := g.members[0], g.members[1]
 	busy.worker.inFlight.Store(5)
 	isolating.worker.isolating.Store(true)
 	var call slotRequest
@@ -58,8 +62,8 @@ func TestCrashOutlastsLaterFailure(t *testing.T) {
 	s := &slot{member: &member{worker: new(Worker)}}
 	s.offer.Idempotent = true
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection lost")
-	h.add(s, time.Now(), lost.WithCrashes(1))
-	h.add(s, time.Now(), lost)
+	h.add(s, time.Now(), verdict.Lost, lost.WithCrashes(1))
+	h.add(s, time.Now(), verdict.Lost, lost)
 	if got := rpcerr.CrashesOf(h.error()); got != 1 {
 		t.Errorf("the error reports %d crashes, want 1", got)
 	}

@@ -24,7 +24,7 @@ func (w *Worker) HasServed() bool {
 }
 
 // SetUnresponsive sets whether new calls prefer the node's other workers to this one.
-func (w *Worker) SetUnresponsive(unresponsive bool) { w.unresponsive.Store(unresponsive) }
+func (w *Worker) SetUnresponsive(unresponsive bool) { w.routing.SetSuspect(unresponsive) }
 
 // Abort closes the worker's link immediately. Its calls fail with cause, and may have run.
 func (w *Worker) Abort(cause error) { w.link.Abort(cause) }

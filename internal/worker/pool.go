@@ -29,7 +29,7 @@ const (
 type Pool struct {
 	node     *nodestate.State
 	registry *registry.Registry
-	retries  *route.RetryBudget
+	retries  *route.Budgets
 
 	// removing is held from when calls can notice that a worker leaves until routing knows it. It is acquired before
 	// the registry's lock.
@@ -50,7 +50,7 @@ type Pool struct {
 }
 
 // NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
-func NewPool(node *nodestate.State, r *registry.Registry, retries *route.RetryBudget) *Pool {
+func NewPool(node *nodestate.State, r *registry.Registry, retries *route.Budgets) *Pool {
 	return &Pool{
 		node: node, registry: r, retries: retries,
 		groups: make(map[string]*group), workers: make(map[int]*Worker),
@@ -86,7 +86,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 			if g == nil {
 				g = &group{
 					name: o.Function, locs: o.Locs,
-					removing: &p.removing, isolation: &p.isolation, retries: p.retries, counters: &p.node.Counters,
+					removing: &p.removing, isolation: &p.isolation, retries: p.retries, counters: &p.node.Counters, clock: p.node.Clock,
 				}
 				p.groups[id] = g
 			}

@@ -20,7 +20,7 @@ import (
 func TestWorkerQueueUnderLoad(t *testing.T) {
 	const callers, calls, limit = 32, 200, 3
 	var queued observe.Counters
-	g := &group{name: "f", counters: &queued}
+	g := &group{name: "f", counters: &queued, clock: stoppedClock}
 	node := &nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}
 	workers := make([]*Worker, 4)
 	running := make(map[*Worker]*atomic.Int64)
@@ -91,7 +91,7 @@ func TestWorkerQueueUnderLoad(t *testing.T) {
 
 func TestQueueIsBoundedFIFO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := &group{counters: new(observe.Counters)}
+		g := &group{counters: new(observe.Counters), clock: stoppedClock}
 		g.add(newTestWorker(), workerOffer{WorkerOffer: wire.WorkerOffer{MaxConcurrent: 1}})
 		first := g.acquire(t.Context(), slotRequest{})
 		var order []int
@@ -113,3 +113,5 @@ func TestQueueIsBoundedFIFO(t *testing.T) {
 		}
 	})
 }
+
+func stoppedClock() int64 { return 1 }

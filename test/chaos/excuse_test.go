@@ -136,14 +136,14 @@ const limitedCapacity = 4
 
 // What routing needs to detect a hang and its end, according to the manual.
 const (
-	failuresToAvoid = 11               // consecutive timeouts until a provider counts as failing
-	randomSamples   = 12               // an avoided provider still receives one call in 32, at random; more are very unlikely
-	sampleInterval  = 15 * time.Second // and one when its latest result is this old
+	failuresToAvoid = 12               // consecutive bad calls until a provider is ejected, if its rival has had no call
+	probeInterval   = 15 * time.Second // it then gets a probe this often, and a few more at first
+	earlyProbes     = 2
 )
 
 // mayHaveHung reports whether p is among the few probes that the hanging function may cost.
 func (o *oracle) mayHaveHung(p *probe) bool {
-	allowed := failuresToAvoid + hangOverlap + randomSamples + int(p.at/sampleInterval)
+	allowed := failuresToAvoid + hangOverlap + earlyProbes + int(p.at/probeInterval)
 	for _, earlier := range o.probes[:slices.Index(o.probes, p)] {
 		if earlier.err != nil && o.hanging.hang.blocked(earlier.id) {
 			allowed--

@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestFailingNodeIsEjected: a failing node costs its callers five failures, and
+// TestFailingNodeIsEjected: a failing node costs its callers a few failures, and
 // then one from time to time. When it works again, it gets its share of the
 // calls.
 func TestFailingNodeIsEjected(t *testing.T) {
@@ -18,13 +18,13 @@ func TestFailingNodeIsEjected(t *testing.T) {
 		w.fails[1].Store(true)
 		start := time.Now()
 		failed, share := w.run(3000, 3)
-		if failed < 5 || failed > 5+2+2 { // two more may be under way, and be probes: it takes about a second
+		if failed < 3 || failed > 3+2+4 { // two more may be under way, and it takes about a second
 			t.Errorf("%d of 3000 calls failed in %v", failed, time.Since(start))
 		}
 		if share[2] < 0.4 || share[3] < 0.4 {
 			t.Errorf("the others ran %.2f and %.2f", share[2], share[3])
 		}
-		for range 120 { // two minutes: probes after about 1, 2, 4, 8, 16, 30, 30 and 30 s
+		for range 120 { // two minutes: a probe at least every 15 s
 			f, _ := w.run(10, 1)
 			failed += f
 			testkit.Pass(time.Second)
@@ -51,7 +51,7 @@ func TestThisNodeIsEjectedToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkload(t, 3, true)
 		w.fails[0].Store(true)
-		if failed, _ := w.run(500, 1); failed < 1 || failed > 6 {
+		if failed, _ := w.run(500, 1); failed < 1 || failed > 10 {
 			t.Errorf("%d of 500 calls failed", failed)
 		}
 		w.fails[0].Store(false)

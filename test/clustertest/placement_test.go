@@ -82,14 +82,15 @@ func TestPreferOverloaded(t *testing.T) {
 		for _, row := range []struct {
 			slow        bool
 			least, most int
-		}{{false, 40, 40}, {true, 1, 10}} {
+		}{{false, 40, 40}, {true, 0, 6}} {
 			slow.Store(row.slow)
+			preferred(t, c, "zone=1") // each coordinator learns for itself
 			if n := preferred(t, c, "zone=1")["node-1"]; n < row.least || n > row.most {
 				t.Errorf("slow: %v: %d of 40 calls at the preferred node", row.slow, n)
 			}
 		}
 		slow.Store(false)
-		for range 20 { // one call in 32 finds out
+		for range 3 { // a probe finds out
 			testkit.Pass(10 * time.Second)
 			preferred(t, c, "zone=1")
 		}

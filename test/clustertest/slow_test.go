@@ -77,8 +77,7 @@ func (w *workload) run(calls, callers int) (failed int64, share []float64) {
 
 // TestSlowNode: one of three nodes takes ten times as long as the others. It
 // gets less than 5 % of the calls, from one caller or from many, and gets its
-// share again soon after it has recovered. Balancing alone does that; the node
-// is not ejected.
+// share again soon after it has recovered.
 func TestSlowNode(t *testing.T) {
 	testkit.Large(t)
 	for _, callers := range []int{1, 8, 64} {
@@ -91,6 +90,7 @@ func TestSlowNode(t *testing.T) {
 					}
 					w := newWorkload(t, n, local)
 					w.run(300, callers)
+					began := time.Now()
 					w.took[slow].Store(int64(10 * time.Millisecond))
 					w.run(200, callers) // these calls show that the node is slow
 					_, share := w.run(4000, callers)
@@ -99,16 +99,13 @@ func TestSlowNode(t *testing.T) {
 					}
 					t.Logf("slow: %.2f %%", 100*share[slow])
 					w.took[slow].Store(int64(time.Millisecond))
-					rounds := 1
-					for ; rounds <= 20; rounds++ {
-						if _, share = w.run(250, callers); share[slow] > 0.2 {
-							break
+					trouble, recovered := time.Since(began), time.Now()
+					for share[slow] <= 0.2 {
+						if waited := time.Since(recovered); waited > 4*trouble {
+							t.Fatalf("%v after a trouble of %v it runs %.2f %%", waited, trouble, 100*share[slow])
 						}
+						_, share = w.run(250, callers)
 					}
-					if rounds > 20 {
-						t.Errorf("5000 calls after it has recovered it runs %.2f %%", 100*share[slow])
-					}
-					t.Logf("recovered: back within %d calls", rounds*250)
 				})
 			})
 		}

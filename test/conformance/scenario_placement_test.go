@@ -32,3 +32,29 @@ func wideRetry(c *cell) {
 	}
 	c.wantRuns(p, 2*width)
 }
+
+func hangingProvider(c *cell) {
+	const calls, tolerated = 24, 2
+	c.ownCluster(mpreg.Config{})
+	healthy := c.addHost()
+	var finish []func()
+	for range calls {
+		p := c.newProbe()
+		req, r := c.startRunning(call("block", p.key), p)
+		end := func() {
+			p.release()
+			c.wantResult(c.await(req), "done")
+		}
+		if r.host == healthy {
+			end()
+		} else {
+			finish = append(finish, end)
+		}
+	}
+	if len(finish) > tolerated {
+		c.Errorf("%d of %d calls hang", len(finish), calls)
+	}
+	for _, end := range finish {
+		end()
+	}
+}

@@ -38,6 +38,7 @@ var scenarios = []scenario{
 	{"drain/coordinator", drainCoordinator, "A draining node finishes its calls and rejects new ones."},
 	{"drain/server-client", drainServerClient, "A running function can call through `Server.Client` while its node drains."},
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
+	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
 	{"availability/joining", joiningCoordinator, "A node that has just started waits for the functions of the others."},
 	{"availability/ready", readyReplacement, "Once a new provider is ready, the old one can stop."},
 	{"availability/connection", brokenConnection, "An idempotent call survives a broken connection to its only provider."},

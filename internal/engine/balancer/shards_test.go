@@ -23,7 +23,7 @@ func threeShards(t *testing.T) *job.Env {
 }
 
 func findShards(ctx context.Context, t *testing.T, env *job.Env, r *wire.Request) ([]string, []wire.LeftOut, *rpcerr.Error) {
-	return FindShards(ctx, enginetest.NewJob(t, env, r), &r.Commands[0])
+	return newPicker(env).FindShards(ctx, r, &r.Commands[0], &enginetest.NewJob(t, env, r).Waits)
 }
 
 func TestFindShards(t *testing.T) {

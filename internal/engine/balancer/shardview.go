@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/departure"
-	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -18,17 +17,17 @@ type shardView struct {
 	unsynced bool                           // the routing table may lack offers of live members
 }
 
-func viewShards(j *job.Job, cmd *wire.Command, hasPattern bool) (view shardView) {
-	scope := newShardScope(j, cmd)
-	view.unsynced = scope.node != j.Node.ID && !j.Cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
-	view.isolated = scope.node == "" && j.Cluster.Isolated()
+func (p *Picker) viewShards(node string, cmd *wire.Command, hasPattern bool) (view shardView) {
+	scope := p.newShardScope(node, cmd)
+	view.unsynced = scope.node != p.node.ID && !p.cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	view.isolated = scope.node == "" && p.cluster.Isolated()
 	if hasPattern {
 		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
 	} else {
 		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), scope.lacks)
 	}
 	if hasPattern || len(view.provided) < len(cmd.Options.FanOut) {
-		view.lost = j.Cluster.MissingShards(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
+		view.lost = p.cluster.MissingShards(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
 	}
 	view.provided = registry.SortedSet(view.provided)
 	return view
@@ -50,28 +49,27 @@ func commonPrefix(shards []string) string {
 
 // A shardScope is the offers that can run the calls of a fan-out.
 type shardScope struct {
-	job     *job.Job
+	picker  *Picker
 	command *wire.Command
 	node    string // ID of the only node that counts, if the request names one
 }
 
-func newShardScope(j *job.Job, cmd *wire.Command) shardScope {
-	node := j.Request.Node
-	if m := j.Cluster.Find(node); node != "" && m != nil {
+func (p *Picker) newShardScope(node string, cmd *wire.Command) shardScope {
+	if m := p.cluster.Find(node); node != "" && m != nil {
 		node = m.ID
 	}
-	if node == j.Node.Name() {
-		node = j.Node.ID
+	if node == p.node.Name() {
+		node = p.node.ID
 	}
-	return shardScope{j, cmd, node}
+	return shardScope{p, cmd, node}
 }
 
 // eachMatch visits the offers that have all of locs. If visit returns false, it skips the other local or remote ones.
 func (s shardScope) eachMatch(locs []string, visit func(offered, resources []string) bool) {
-	if s.node == "" || s.node == s.job.Node.ID {
-		s.job.Offers.EachMatch(s.command.Function, locs, visit)
+	if s.node == "" || s.node == s.picker.node.ID {
+		s.picker.offers.EachMatch(s.command.Function, locs, visit)
 	}
-	s.job.Cluster.Routes.EachMatch(s.command.Function, locs, s.node, visit)
+	s.picker.cluster.Routes.EachMatch(s.command.Function, locs, s.node, visit)
 }
 
 // lacks reports whether no offer has a shard.

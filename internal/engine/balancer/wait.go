@@ -7,140 +7,114 @@ import (
 
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/job"
-	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// A call that waits for a route also retries without a change of offers, because a node may have become
-// reachable. It uses exponential backoff with jitter, within these limits.
 const (
+	// A call that waits also retries without a change of offers, because a node may have become reachable, or a restart may
+	// have ended. It uses exponential backoff with jitter, within these limits.
 	minBackoff = 250 * time.Millisecond
 	maxBackoff = 2 * time.Second
+
+	// maxRestartWait is how long after the exit of a supervised worker calls wait for its successor. Later calls fail at
+	// once, so that a crash loop does not fill the nodes with waiting calls. If further workers exit meanwhile, one call
+	// waits at most twice as long.
+	maxRestartWait = 10 * time.Second
+
+	// responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the
+	// remaining time. The caller has the same deadline, and would otherwise time out just before learning
+	// that the call did not start, and why.
+	responseMargin = 20 * time.Millisecond
 )
 
-// A Waiter is the state of a command that waits for a node that can run it.
-type Waiter struct {
-	watch      watch
-	started    time.Time
-	mayHaveRun bool
-	draining   <-chan struct{} // nil if the call cannot wait on another node
-	backoff    time.Duration
+// An Outlook is what speaks for waiting when a provider is missing.
+type Outlook struct {
+	Catalogs  bool      // the functions of some node are on their way
+	Requested bool      // the caller has asked to wait
+	Exited    time.Time // the latest exit of a restarting worker that would do, or zero
 }
 
-// NewWaiter subscribes to the providers for q. mayHaveRun says that the command was dispatched before, or that it is
-// one call of a fan-out. The caller must try Pick again before its first Wait, and must call Close.
-func NewWaiter(ctx context.Context, j *job.Job, q *Query, mayHaveRun bool) *Waiter {
-	anyNode := q.node != "" || j.Offers.IsBuiltin(q.Function)
-	w := &Waiter{watch: newWatch(ctx, j, q.Function, anyNode), started: time.Now(), mayHaveRun: mayHaveRun, backoff: minBackoff}
-	if j.IsSingle() && !j.Origin.Nested() { // its caller could wait on another node instead
-		w.draining = j.Node.Entered(nodestate.DrainAnnounced)
+// A Cause is why a command waits.
+type Cause uint8
+
+// The causes, by precedence.
+const (
+	NoCause Cause = iota
+	ForCatalogs
+	ForRoute
+	ForRestart
+)
+
+// A Waiter is the state of a command that waits for a provider, for whatever cause.
+type Waiter struct {
+	routes   *route.Waiters
+	function string
+	anyNode  bool
+	change   <-chan struct{}
+
+	waits   *job.Waits
+	ctx     context.Context // ends in time for a response
+	cancel  context.CancelFunc
+	started time.Time
+	backoff time.Duration
+}
+
+// Cause returns why a command should wait, or wait further. w may be nil.
+func (w *Waiter) Cause(o Outlook) Cause {
+	var waited time.Duration
+	if w != nil {
+		waited = time.Since(w.started)
 	}
+	_, catalogsOverdue := cluster.CatalogPoll(waited)
+	switch {
+	case o.Catalogs && !catalogsOverdue:
+		return ForCatalogs
+	case o.Requested:
+		return ForRoute
+	case time.Since(o.Exited) < maxRestartWait && waited < 2*maxRestartWait && (w == nil || w.ctx.Err() == nil):
+		return ForRestart
+	}
+	return NoCause
+}
+
+// NewWaiter subscribes to the providers for q. The caller must look at the routes again before its first wait, and must call Close.
+func (p *Picker) NewWaiter(ctx context.Context, q *Query, waits *job.Waits) *Waiter {
+	w := &Waiter{routes: &p.cluster.Routes.Waiters, function: q.Function, waits: waits, started: time.Now(), backoff: minBackoff}
+	w.anyNode = q.node != "" || p.offers.IsBuiltin(q.Function) // a node could serve the call without listing the function
+	w.ctx, w.cancel = withResponseMargin(ctx)
+	w.routes.Add(w.function, w.anyNode)
+	w.change = w.routes.Next(w.function)
 	return w
 }
 
-// Wait blocks until the routes change or a retry is due. missing says why there was no route. An error ends the call.
-func (w *Waiter) Wait(missing *rpcerr.Error) error {
-	// Poll only if a node is unreachable or itself reported the function missing: it may register it
-	// again before others see a change. In all other cases, the watch sees one.
-	var poll time.Duration
-	if missing.Code == rpcerr.Unavailable || missing.Details[rpcerr.DetailHop] != nil {
-		poll = w.backoff/2 + rand.N(w.backoff)
+// Context returns the context of the wait, which ends shortly before the command's deadline.
+func (w *Waiter) Context() context.Context { return w.ctx }
+
+// Wait blocks until the offers have changed since the previous wait, a retry is due, stop is closed or the context is done.
+// missing says why there is no provider. It and stop may be nil.
+func (w *Waiter) Wait(cause Cause, missing *rpcerr.Error, stop <-chan struct{}) {
+	until := job.Until{Event: w.change, Stop: stop}
+	switch {
+	case cause != ForRoute, missing == nil:
+		until.Poll, _ = cluster.CatalogPoll(time.Since(w.started))
+	case missing.Code == rpcerr.Unavailable, missing.Details[rpcerr.DetailHop] != nil:
+		// A node is unreachable, or itself reported the function missing: it may register it again before others see a change.
+		until.Poll = w.backoff/2 + rand.N(w.backoff)
 	}
-	polled, err := w.wait(missing, poll, w.draining)
-	if err != nil {
-		return err
-	}
-	if polled {
+	if w.waits.Wait(w.ctx, until) && cause == ForRoute {
 		w.backoff = min(2*w.backoff, maxBackoff)
 	}
-	return w.checkDraining()
-}
-
-// checkDraining returns an error if the call should wait on another node instead.
-func (w *Waiter) checkDraining() error {
-	if w.draining != nil && w.watch.job.Node.Reached(nodestate.DrainAnnounced) {
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"node started draining while the call was waiting for a provider; retry on another node")
-	}
-	return nil
-}
-
-// MayAwaitCatalogs reports whether the command has time left to wait for catalogs. w may be nil.
-func (w *Waiter) MayAwaitCatalogs() bool {
-	if w == nil {
-		return true
-	}
-	_, timedOut := cluster.CatalogPoll(time.Since(w.started))
-	return !timedOut
-}
-
-// WaitForCatalogs is like Wait, but returns when it is time to check again whether a catalog is expected.
-func (w *Waiter) WaitForCatalogs(missing *rpcerr.Error) error {
-	poll, _ := cluster.CatalogPoll(time.Since(w.started))
-	_, err := w.wait(missing, poll, nil)
-	return err
-}
-
-// wait adds the request's gate to watch.wait. A caller that gives up meanwhile is told that the command was not executed,
-// unless that may be wrong.
-func (w *Waiter) wait(missing *rpcerr.Error, poll time.Duration, stop <-chan struct{}) (polled bool, _ error) {
-	ctx, gate := w.watch.ctx, &w.watch.job.Gate
-	if !w.mayHaveRun && missing.Executed == rpcerr.ExecutedNo && !gate.BeginWait(missing) {
-		return false, job.WaitError(ctx, missing)
-	}
-	polled = w.watch.wait(poll, stop)
-	// The order matters. On timeout EndWait is skipped, so the gate keeps missing for a concurrent
-	// Close. Otherwise EndWait stops the call if the caller was already told that it did not start.
-	if ctx.Err() != nil || !gate.EndWait(missing) {
-		return false, job.WaitError(ctx, missing)
-	}
-	return polled, nil
+	w.change = w.routes.Next(w.function) // before the next lookup, so that no change is missed
 }
 
 // Close ends the subscription. w may be nil.
 func (w *Waiter) Close() {
 	if w != nil {
-		w.watch.close()
+		w.routes.Remove(w.function, w.anyNode)
+		w.cancel()
 	}
 }
-
-// A watch follows the providers of a function.
-type watch struct {
-	job      *job.Job
-	ctx      context.Context // ends in time for a response
-	cancel   context.CancelFunc
-	function string
-	anyNode  bool
-	change   <-chan struct{}
-}
-
-// newWatch subscribes to the offers of a function. Set anyNode if a node could serve the call without listing the
-// function. The caller must look at the routes again before its first wait, and must call close.
-func newWatch(ctx context.Context, j *job.Job, function string, anyNode bool) watch {
-	w := watch{job: j, function: function, anyNode: anyNode}
-	w.ctx, w.cancel = withResponseMargin(ctx)
-	j.Cluster.Routes.Waiters.Add(function, anyNode)
-	w.change = j.Cluster.Routes.Waiters.Next(function)
-	return w
-}
-
-// wait blocks until the offers have changed since the previous call, stop is closed or the context is done. If poll
-// is not 0, it waits no longer than that, and reports whether that time has passed.
-func (w *watch) wait(poll time.Duration, stop <-chan struct{}) (polled bool) {
-	polled = w.job.Waits.Wait(w.ctx, job.Until{Event: w.change, Stop: stop, Poll: poll})
-	w.change = w.job.Cluster.Routes.Waiters.Next(w.function) // before the next lookup, so that no change is missed
-	return polled
-}
-
-func (w *watch) close() {
-	w.job.Cluster.Routes.Waiters.Remove(w.function, w.anyNode)
-	w.cancel()
-}
-
-// responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the
-// remaining time. The caller has the same deadline, and would otherwise time out just before learning
-// that the call did not start, and why.
-const responseMargin = 20 * time.Millisecond
 
 // withResponseMargin returns a context that expires early enough for a response to reach the caller.
 func withResponseMargin(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -3,12 +3,12 @@ package dispatch
 import "github.com/mpreg/mpreg/internal/rpcerr"
 
 // usesQueue reports whether the task waits in its function's fan-out queue if that is full; see [job.FanOutQueues]. The calls of a fan-out do,
-// because failing would waste the others. A missing shard does not if the request can do without it, nor does a request that
-// may hold the very slots that it needs.
+// because failing would waste the others. A missing shard does not if the request can do without it, nor does a call whose
+// callers may hold the very slots that it needs.
 func (t *Task) usesQueue() bool {
 	j := t.request.job
 	switch {
-	case j.Origin.MayHoldSlots():
+	case j.Origin.Nested() && j.Request.Nesting.MayInclude(t.spec.Command.Function):
 		return false
 	case t.spec.Element:
 		return j.Plan.Steps[t.spec.Index].List != nil || !t.spec.Optional

@@ -33,7 +33,7 @@ func withNode(t *testing.T, test func(t *testing.T, n *node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		env := enginetest.NewEnv(t)
-		test(t, &node{env, t, New(balancer.NewPicker(env), invoke.NewRunner(env, nil), new(route.RetryBudget))})
+		test(t, &node{env, t, New(balancer.NewPicker(env.Node, env.Offers, env.Cluster), invoke.NewRunner(env, nil), new(route.Budgets))})
 		synctest.Wait()
 		if n := env.Node.Local.InFlight(); n != 0 {
 			t.Errorf("%d local calls are still in flight", n)

@@ -49,9 +49,10 @@ func newHost(t *testing.T, env *job.Env, r *wire.Request) *host {
 	parts.Fallbacks.Init(j)
 	parts.Report.Init(j)
 	parts.Report.Begin(t.Context())
-	parts.Dispatch.Init(dispatch.New(balancer.NewPicker(env), runner, new(route.RetryBudget)), j, parts.Report, false, false)
+	picker := balancer.NewPicker(env.Node, env.Offers, env.Cluster)
+	parts.Dispatch.Init(dispatch.New(picker, runner, new(route.Budgets)), j, parts.Report, false, false)
 	parts.Dispatch.Begin(t.Context(), job.Carrier{}, dispatch.Hints{})
-	h.Scheduler = New(&Shared{Runner: runner}, parts)
+	h.Scheduler = New(&Shared{Runner: runner, Picker: picker}, parts)
 	return h
 }
 

@@ -1,17 +1,17 @@
-package balancer
+package dispatch
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/engine/balancer"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-func TestWaiter(t *testing.T) {
+func TestWaitForProvider(t *testing.T) {
 	register := func(t *testing.T, j *job.Job) { enginetest.Register(t, j.Env, "f", func() {}) }
 	for name, row := range map[string]struct {
 		missing rpcerr.Code
@@ -27,13 +27,17 @@ func TestWaiter(t *testing.T) {
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				j := enginetest.NewJob(t, enginetest.NewEnv(t), enginetest.Request(enginetest.Command("a", "f")))
+			withNode(t, func(t *testing.T, n *node) {
+				j := enginetest.NewJob(t, n.Env, callOfF())
 				j.Gate.Start(0)
-				w := NewWaiter(t.Context(), j, newQuery("f"), false)
-				defer w.Close()
+				task := Task{cause: balancer.ForRoute}
+				task.Init(t.Context(), n.request(t.Context(), j), &Spec{Command: &j.Request.Commands[0]})
+				task.call = newCall(&task, new(job.Inputs))
+				task.awaitProvider() // subscribes
+				defer task.endDispatch()
+				task.history.failure = rpcerr.New(row.missing, rpcerr.ExecutedNo, "no route")
 				ended := make(chan error, 1)
-				go func() { ended <- w.Wait(rpcerr.New(row.missing, rpcerr.ExecutedNo, "no route")) }()
+				go func() { ended <- task.waitOnce() }()
 				<-time.After(time.Hour)
 				if waits := len(ended) == 0; waits != (row.event != nil) {
 					t.Fatalf("still waiting: %v", waits)

@@ -1,0 +1,329 @@
+package outlier
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const ms = time.Millisecond
+
+// A pair is a provider and its rival, which has had a hundred good calls of 10 ms.
+type pair struct {
+	subject, rival Provider
+	now            int64
+}
+
+func newProvider() Provider { return Provider{new(Process), new(Function)} }
+
+func newPair() *pair {
+	p := &pair{subject: newProvider(), rival: newProvider(), now: int64(time.Hour)}
+	p.warmUp()
+	return p
+}
+
+func (p *pair) clock() int64         { return p.now }
+func (p *pair) pass(d time.Duration) { p.now += int64(d) }
+
+// swapped runs f with the rival as the subject.
+func (p *pair) swapped(f func()) {
+	p.subject, p.rival = p.rival, p.subject
+	f()
+	p.subject, p.rival = p.rival, p.subject
+}
+
+func (p *pair) warmUp() {
+	p.swapped(func() { p.calls(100, 10*ms, Succeeded) })
+	p.calls(100, 10*ms, Succeeded)
+}
+
+func (p *pair) begin() *Call {
+	p.pass(1)
+	c := new(Call)
+	c.Begin(p.subject, Terms{Rival: p.rival}, p.clock)
+	return c
+}
+
+func (p *pair) calls(n int, d time.Duration, outcome Outcome) {
+	for range n {
+		c := p.begin()
+		p.pass(d)
+		c.End(p.now, d, outcome)
+	}
+}
+
+// standing returns that of the subject once enough calls have passed over it.
+func (p *pair) standing() Standing {
+	for range probeAfter {
+		p.subject.Standing(p.now)
+	}
+	return p.subject.Standing(p.now)
+}
+
+// awaitProbe returns how long it takes until a probe is due. The rival keeps having good calls.
+func (p *pair) awaitProbe() (waited time.Duration) {
+	for ; p.standing() == Ejected && waited < time.Hour; waited += 10 * ms {
+		p.swapped(func() { p.calls(1, 10*ms, Succeeded) })
+	}
+	return waited
+}
+
+func (p *pair) want(t *testing.T, when string, want Standing) {
+	t.Helper()
+	if got := p.standing(); got != want {
+		t.Fatalf("%s: the standing is %d, want %d", when, got, want)
+	}
+}
+
+func TestWhatIsBad(t *testing.T) {
+	for name, row := range map[string]struct {
+		took    time.Duration
+		outcome Outcome
+		bad     bool
+	}{
+		"a failure":                 {0, Failed, true},
+		"a slow success":            {40 * ms, Succeeded, true},
+		"a somewhat slow success":   {30 * ms, Succeeded, false},
+		"a late timeout":            {11 * ms, Interrupted, true},
+		"a timeout that none meets": {10 * ms, Interrupted, false},
+		"a rejection":               {0, Inconclusive, false},
+		"no connection":             {0, Unreachable, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPair()
+			p.calls(2, row.took, row.outcome)
+			p.want(t, "after two", Healthy)
+			p.calls(1, row.took, row.outcome)
+			if got := p.standing(); (got == Ejected) != row.bad {
+				t.Errorf("the standing after three is %d", got)
+			}
+		})
+	}
+}
+
+func TestHangIsFoundByFurtherCalls(t *testing.T) {
+	p := newPair()
+	hung := []*Call{p.begin(), p.begin(), p.begin()}
+	p.pass(30 * ms)
+	p.begin()
+	p.want(t, "before they are overdue", Healthy)
+	p.pass(10 * ms)
+	p.begin()
+	if waited := p.awaitProbe(); waited < silence-time.Second || waited > silence {
+		t.Errorf("a probe after %v although no call has ended", waited)
+	}
+	p.begin()
+	p.want(t, "during the probe", Ejected)
+	hung[0].End(p.now, time.Minute, Interrupted)
+	if waited := p.awaitProbe(); waited > maxPause {
+		t.Errorf("a probe after %v although a call has ended", waited)
+	}
+}
+
+func TestPausesGrowAndAreForgotten(t *testing.T) {
+	p := newPair()
+	p.calls(3, 0, Failed)
+	var pauses []time.Duration
+	for range 10 {
+		pauses = append(pauses, p.awaitProbe())
+		p.calls(1, 0, Failed)
+	}
+	if pauses[0] != minPause || pauses[9] != maxPause || !slices.IsSorted(pauses) {
+		t.Errorf("pauses: %v", pauses)
+	}
+	for _, row := range []struct {
+		good int
+		want time.Duration
+	}{{probation / 2, maxPause}, {probation + 1, minPause}} {
+		p.awaitProbe()
+		p.calls(row.good, 10*ms, Succeeded)
+		p.want(t, "after a good probe", Healthy)
+		p.calls(3, 0, Failed)
+		if got := p.awaitProbe(); got != row.want {
+			t.Errorf("after %d good calls it pauses for %v, want %v", row.good, got, row.want)
+		}
+	}
+}
+
+func TestOnlyProbeReadmits(t *testing.T) {
+	p := newPair()
+	earlier := p.begin()
+	p.calls(3, 0, Failed)
+	earlier.End(p.now, ms, Succeeded)
+	p.want(t, "after an earlier call has succeeded", Ejected)
+	p.awaitProbe()
+	p.calls(1, 0, Inconclusive)
+	p.want(t, "after a probe that did not run", Probing)
+	p.calls(1, ms, Succeeded)
+	p.want(t, "after a good probe", Healthy)
+}
+
+func TestEjectionEndsIfRivalIsNoBetter(t *testing.T) {
+	p := newPair()
+	p.calls(3, 0, Failed)
+	p.swapped(func() { p.calls(3, 0, Failed) })
+	p.want(t, "when both fail", Healthy)
+}
+
+func TestCommonFailuresRarelyEject(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, share := range []float64{0.01, 0.05, 0.2, 0.5, 1} {
+		p := newPair()
+		const calls = 100_000
+		ejected := 0
+		for range calls {
+			p.subject, p.rival = p.rival, p.subject
+			switch {
+			case p.subject.Standing(p.now) == Ejected:
+				ejected++
+			case random.Float64() < share:
+				p.calls(1, 10*ms, Failed)
+			default:
+				p.calls(1, time.Duration(random.ExpFloat64()*float64(10*ms)), Succeeded)
+			}
+		}
+		if ejected > calls/50 {
+			t.Errorf("with %v of the input bad, %d of %d calls found a provider ejected", share, ejected, calls)
+		}
+	}
+}
+
+func TestProcessNeedsSeveralFunctions(t *testing.T) {
+	p := newPair()
+	bystander := Provider{p.subject.Process, new(Function)}
+	p.calls(20, 0, Failed)
+	if bystander.Standing(p.now) != Healthy {
+		t.Fatal("one function has ejected another")
+	}
+	for range 2 {
+		p.subject.Function = new(Function)
+		p.calls(1, 0, Failed)
+	}
+	if bystander.Standing(p.now) != Ejected || bystander.Process.Reachability(p.now) != Healthy {
+		t.Error("three failing functions must eject a fourth, and move no key")
+	}
+}
+
+func TestCallWithoutRivalShowsOnlyReachability(t *testing.T) {
+	p := newPair()
+	p.rival = Provider{}
+	p.calls(50, 0, Failed)
+	p.want(t, "after failures", Healthy)
+	p.calls(3, 0, Unreachable)
+	if p.subject.Process.Reachability(p.now) != Ejected {
+		t.Error("it counts as reachable")
+	}
+	p.pass(minPause)
+	p.calls(1, 0, Failed)
+	p.want(t, "after a response", Healthy)
+}
+
+func TestStreamIsJudgedByItsFirstItem(t *testing.T) {
+	p := newPair()
+	for _, row := range []struct {
+		end  Outcome
+		want Standing
+	}{{Succeeded, Healthy}, {Interrupted, Healthy}, {Failed, Ejected}} {
+		var streams []*Call
+		for range 3 {
+			streams = append(streams, p.begin())
+			streams[len(streams)-1].Respond(p.now + int64(10*ms))
+		}
+		p.pass(time.Second)
+		for _, c := range streams {
+			c.End(p.now, time.Second, row.end)
+		}
+		p.want(t, "after long streams", row.want)
+	}
+	if usual := p.subject.Function.Usual(); usual != 10*ms {
+		t.Errorf("its calls usually take %v", usual)
+	}
+}
+
+func TestOneLongCallIsNotUsual(t *testing.T) {
+	p := newPair()
+	for _, want := range []time.Duration{10 * ms, time.Second} {
+		p.calls(1, time.Second, Succeeded)
+		if got := p.subject.Function.Usual(); got != want {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+func TestSlowStart(t *testing.T) {
+	p := newPair()
+	fresh := newProvider()
+	fresh.Function.Init(p.now, nil)
+	weights := []float64{fresh.Weight(p.now), fresh.Weight(p.now + int64(slowStart/2)), fresh.Weight(p.now + int64(slowStart))}
+	if !slices.Equal(weights, []float64{8, 4.5, 1}) {
+		t.Errorf("a new provider has the weights %v", weights)
+	}
+	for _, row := range []struct {
+		probes      int
+		least, most float64
+	}{{0, 1, 1.1}, {8, 8, 8}} {
+		p.calls(3, 0, Failed)
+		for range row.probes {
+			p.awaitProbe()
+			p.calls(1, 0, Failed)
+		}
+		p.awaitProbe()
+		p.calls(1, 10*ms, Succeeded)
+		if got := p.subject.Weight(p.now); got < row.least || got > row.most {
+			t.Errorf("after %d failed probes, the weight is %v", row.probes, got)
+		}
+	}
+}
+
+func TestEjectedIsAlwaysProbedAndReadmitted(t *testing.T) {
+	outcomes := rapid.SampledFrom([]Outcome{Inconclusive, Succeeded, Failed, Failed, Interrupted, Unreachable})
+	rapid.Check(t, func(t *rapid.T) {
+		p := newPair()
+		functions := []*Function{p.subject.Function, new(Function)}
+		for range rapid.IntRange(1, 50).Draw(t, "calls") {
+			p.subject.Function = rapid.SampledFrom(functions).Draw(t, "function")
+			c := p.begin()
+			took := time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "took"))
+			if p.pass(took); rapid.IntRange(0, 4).Draw(t, "ends") > 0 {
+				c.End(p.now, took, outcomes.Draw(t, "outcome"))
+			}
+		}
+		p.pass(2 * time.Second)
+		p.calls(1, 0, Inconclusive) // finds those that hang
+		if waited := p.awaitProbe(); waited > silence+time.Second {
+			t.Fatalf("the next probe comes after %v", waited)
+		}
+		p.calls(1, ms, Succeeded)
+		if p.subject.MayBeEjected() || p.subject.Process.unreachable.Load() {
+			t.Fatal("a good probe has not readmitted it")
+		}
+	})
+}
+
+func TestConcurrentCallsLeaveNothingBehind(t *testing.T) {
+	providers := [2]Provider{newProvider(), newProvider()}
+	start := time.Now()
+	clock := func() int64 { return int64(time.Since(start)) + 1 }
+	var callers sync.WaitGroup
+	for i := range 8 {
+		callers.Go(func() {
+			for range 1000 {
+				var c Call
+				own := providers[i%2]
+				own.Standing(clock())
+				c.Begin(own, Terms{Rival: providers[1-i%2]}, clock)
+				c.End(clock(), ms, Outcome(rand.IntN(5)))
+			}
+		})
+	}
+	callers.Wait()
+	for _, p := range providers {
+		if n := len(p.Process.watched.calls); n > 0 {
+			t.Errorf("%d calls are still watched", n)
+		}
+	}
+}
