@@ -2,6 +2,7 @@ package loadtest_test
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"math"
 	"math/rand/v2"
@@ -154,6 +155,50 @@ func TestStreamLifetimeDoesNotSkewBalancing(t *testing.T) {
 		}
 		if counts := []int32{open[0].Load(), open[1].Load(), open[2].Load()}; slices.Min(counts) < 90 {
 			t.Errorf("the providers got %v of 300 subscriptions", counts)
+		}
+	})
+}
+
+// TestBusyZoneShedsOnlyItsExcess checks that time in a queue does not pass for ill health. The zone can serve 40 calls a second.
+func TestBusyZoneShedsOnlyItsExcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var inZone atomic.Int64
+		c := providers(t, 6, func(node int) any {
+			return mpreg.Func(func(ctx context.Context) error {
+				inZone.Add(when[int64](node <= 2, 1))
+				return sleep(ctx, time.Second/10)
+			}, mpreg.MaxConcurrent(2))
+		}, mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.Prefer = []string{fmt.Sprint("near=", i <= 2)} }))
+		client := c.Node(0).Server().Client().With(mpreg.Timeout(5 * time.Second))
+		for _, row := range []struct{ offered, least float64 }{{60, 22}, {25, 21}} {
+			inZone.Store(0)
+			failed, _ := failuresOf(row.offered, 40*time.Second, func() error {
+				_, err := client.Call(t.Context(), "f")
+				return err
+			})
+			if served := float64(inZone.Load()) / 40; failed > 0 || served < row.least {
+				t.Errorf("of %v calls a second, the zone served %.0f; %d failed", row.offered, served, failed)
+			}
+		}
+	})
+}
+
+// TestTwoKindsOfInputEjectNobody has so many long calls that a provider's latest few durations may or may not show them.
+func TestTwoKindsOfInputEjectNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ran [3]atomic.Int64
+		c := providers(t, 2, func(node int) any {
+			return func(ctx context.Context) error {
+				ran[node].Add(1)
+				return sleep(ctx, 20*time.Millisecond+when(rand.IntN(4) == 0, time.Second))
+			}
+		})
+		_, made := failuresOf(30, 3*time.Minute, func() error {
+			_, err := c.Node(0).Server().Client().Call(t.Context(), "f")
+			return err
+		})
+		if least := min(ran[1].Load(), ran[2].Load()); least < made/3 {
+			t.Errorf("one of two equal providers ran %d of %d calls", least, made)
 		}
 	})
 }

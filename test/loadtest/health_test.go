@@ -1,10 +1,13 @@
 package loadtest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -149,4 +152,73 @@ func TestRateLimitedCallerMovesNobody(t *testing.T) {
 	if n := leftZone(t, 0); n > tenantCalls/20 {
 		t.Errorf("%d of %d calls left their healthy zone because another tenant was rate limited", n, tenantCalls)
 	}
+}
+
+// providers starts a coordinator, which is node 0, and n nodes that provide f.
+func providers(t *testing.T, n int, f func(node int) any, opts ...mpregtest.Option) *mpregtest.Cluster {
+	setup := mpregtest.Setup(func(i int, s *mpreg.Server) error {
+		if i == 0 {
+			return nil
+		}
+		return s.Register("f", f(i))
+	})
+	return mpregtest.NewCluster(t, 1+n, append(opts, quietNodes, mpregtest.Latency(time.Millisecond/2), setup)...)
+}
+
+// failuresOf makes calls that arrive at random for some time, and counts those that fail.
+func failuresOf(perSecond float64, d time.Duration, call func() error) (failed, made int64) {
+	var calls sync.WaitGroup
+	var failures atomic.Int64
+	for end := time.Now().Add(d); time.Now().Before(end); made++ {
+		calls.Go(func() { failures.Add(when[int64](call() != nil, 1)) })
+		testkit.Pass(time.Duration(rand.ExpFloat64() / perSecond * float64(time.Second)))
+	}
+	calls.Wait()
+	return failures.Load(), made
+}
+
+// TestFanOutsAloneEjectBrokenProvider checks that neither the cancellation of the other elements nor their full queues hide
+// which provider is broken.
+func TestFanOutsAloneEjectBrokenProvider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := providers(t, 3, func(node int) any {
+			return mpreg.Func(func(ctx context.Context, d time.Duration) error {
+				return cmp.Or(failIf(node == 1), sleep(ctx, when(node != 1, d)))
+			}, mpreg.MaxConcurrent(4))
+		})
+		client := c.Node(0).Server().Client()
+		failed := 0
+		for i := range 60 {
+			r := mpreg.NewRequest()
+			r.Add("f", r.Add("echo", slices.Repeat([]time.Duration{50 * time.Millisecond}, 60)).Each())
+			_, err := client.Do(t.Context(), r)
+			failed += when(err != nil && i >= 30, 1)
+			testkit.Pass(time.Second)
+		}
+		if failed > 4 { // a probe every 15 s
+			t.Errorf("%d of the last 30 fan-outs failed", failed)
+		}
+	})
+}
+
+func TestStreamsThatStallEjectTheirProvider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := providers(t, 3, func(node int) any {
+			return func(ctx context.Context) iter.Seq2[int, error] {
+				return func(yield func(int, error) bool) {
+					_ = yield(1, nil) && yield(2, sleep(ctx, time.Second/5+when(node == 1, forever)))
+				}
+			}
+		})
+		client := c.Node(0).Server().Client().With(mpreg.Timeout(time.Second))
+		stream := func() (err error) {
+			for _, err = range client.Stream(t.Context(), "f") {
+			}
+			return err
+		}
+		failuresOf(20, 30*time.Second, stream)
+		if failed, made := failuresOf(20, time.Minute, stream); failed > made/25 {
+			t.Errorf("%d of %d streams failed", failed, made)
+		}
+	})
 }

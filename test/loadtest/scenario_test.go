@@ -111,6 +111,8 @@ var faults = []kind{
 	{name: "half of the calls fail", takes: 1, effect: func(_ *world, c call) error { return failIf(c.node == 0 && rand.IntN(2) == 0) }},
 	{name: "6x slow", takes: 1, effect: func(w *world, c call) error { return w.delayIf(c, c.node == 0, 5*c.Work) }},
 	{name: "two nodes fail", takes: 2, effect: func(_ *world, c call) error { return failIf(c.node < 2) }},
+	{name: "most nodes hang", takes: 3, fits: func(s *scenario) bool { return s.Timeout > 0 && s.Providers == 5 && s.Coordinators < 10 },
+		effect: func(w *world, c call) error { return w.delayIf(c, c.node < 3, forever) }},
 	{name: "zone fails", takes: 2, fits: func(s *scenario) bool { return s.Style == "prefer" && s.Zone == 2 },
 		effect: func(w *world, c call) error { return failIf(c.node < w.Zone) }},
 	{name: "outage has just ended", // on all nodes

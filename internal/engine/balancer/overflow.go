@@ -2,7 +2,9 @@ package balancer
 
 import (
 	"slices"
+	"time"
 
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/route"
 )
@@ -41,4 +43,14 @@ func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_
 
 func (p *Picker) isFull(choice cluster.Choice, q *Query) bool {
 	return choice.Target.Full(q.terms.Deadline, p.clock)
+}
+
+// mayWaitTooLong reports whether the queue of the chosen target could cost a call its result. A key or a preference fills it while
+// others are free, and a short timeout does not last through it.
+func (q *Query) mayWaitTooLong(choice cluster.Choice) bool {
+	if q.Key != 0 || len(q.prefer) > 0 {
+		return true
+	}
+	deadline := q.terms.Deadline
+	return !deadline.IsZero() && time.Until(deadline) < (1+admission.QueueFactor)*choice.Target.Usual()
 }

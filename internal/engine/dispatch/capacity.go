@@ -8,6 +8,8 @@ import "github.com/mpreg/mpreg/internal/rpcerr"
 func (t *Task) usesQueue() bool {
 	j := t.request.job
 	switch {
+	case t.spec.Graph == nil:
+		return false
 	case j.Origin.Nested() && j.Request.Nesting.MayInclude(t.spec.Command.Function):
 		return false
 	case t.spec.Element:

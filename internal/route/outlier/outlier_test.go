@@ -227,7 +227,7 @@ func TestStreamIsJudgedByItsFirstItem(t *testing.T) {
 	for _, row := range []struct {
 		end  Outcome
 		want Standing
-	}{{Succeeded, Healthy}, {Interrupted, Healthy}, {Failed, Ejected}} {
+	}{{Succeeded, Healthy}, {Inconclusive, Healthy}, {Failed, Ejected}} {
 		var streams []*Call
 		for range 3 {
 			streams = append(streams, p.begin())
@@ -325,5 +325,50 @@ func TestConcurrentCallsLeaveNothingBehind(t *testing.T) {
 		if n := len(p.Process.watched.calls); n > 0 {
 			t.Errorf("%d calls are still watched", n)
 		}
+	}
+}
+
+func TestInterruptedStreamCountsIfRivalsFinish(t *testing.T) {
+	for _, finish := range []bool{true, false} {
+		p := newPair()
+		if !finish {
+			p.rival.Function.open().completedAt.Store(0)
+		}
+		streams := []*Call{p.begin(), p.begin(), p.begin()}
+		for _, c := range streams {
+			c.Respond(p.now)
+		}
+		for _, c := range streams {
+			c.End(p.now, time.Second, Interrupted)
+		}
+		if got := p.standing() == Ejected; got != finish {
+			t.Errorf("the rival's streams finish: %v; ejected: %v", finish, got)
+		}
+	}
+}
+
+func TestQueueIsNoHang(t *testing.T) {
+	p := newPair()
+	queue := make([]Call, 20)
+	for i := range queue {
+		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.clock)
+	}
+	start := p.now
+	for i := range queue[:15] {
+		p.pass(10 * ms)
+		queue[i].End(p.now, time.Duration(p.now-start), Succeeded)
+	}
+	p.want(t, "while its calls succeed", Healthy)
+	p.pass(40 * ms)
+	p.begin()
+	p.want(t, "once they have stopped", Ejected)
+}
+
+func TestFailingStaysEjectedBesideSlow(t *testing.T) {
+	p := newPair()
+	p.calls(3, 0, Failed)
+	p.swapped(func() { p.calls(50, time.Second, Succeeded) })
+	if p.standing() == Healthy {
+		t.Error("it is back")
 	}
 }
