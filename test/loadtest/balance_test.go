@@ -202,3 +202,22 @@ func TestTwoKindsOfInputEjectNobody(t *testing.T) {
 		}
 	})
 }
+
+// TestChainsUseAllReplicas has one provider of the first step, which can serve only half of the second.
+func TestChainsUseAllReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := providers(t, 4, func(int) any { return mpreg.Func(sleep, mpreg.MaxConcurrent(2)) })
+		c.Node(1).Server().MustRegister("first", func() time.Duration { return 50 * time.Millisecond })
+		c.WaitConverged()
+		client := c.Node(0).Server().Client().With(mpreg.Timeout(300 * time.Millisecond))
+		failed, made := failuresOf(80, 10*time.Second, func() error {
+			r := mpreg.NewRequest()
+			r.Add("f", r.Add("first"))
+			_, err := client.Do(t.Context(), r)
+			return err
+		})
+		if failed > 0 {
+			t.Errorf("%d of %d requests failed", failed, made)
+		}
+	})
+}

@@ -163,3 +163,15 @@ func TestHotKeyLosesNoCall(t *testing.T) {
 		}
 	}
 }
+
+func TestBurstOnOneKeyFillsAllQueues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := providers(t, 12, func(int) any {
+			return mpreg.Func(func() { testkit.Pass(time.Second / 10) }, mpreg.MaxConcurrent(4))
+		})
+		for range 3 {
+			callAtOnce(t, c.Node(0).Server().Client().With(mpreg.Key("hot")), 192, "f") // of 240 that fit
+			testkit.Pass(10 * time.Second)
+		}
+	})
+}

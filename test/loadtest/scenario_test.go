@@ -184,7 +184,10 @@ func generate(seed uint64) *scenario {
 			s.kinds = append(s.kinds, k)
 		}
 	}
-	for {
+	for attempt := 0; ; attempt++ {
+		if attempt == 1000 { // no victim suits both kinds
+			s.kinds = s.kinds[:1]
+		}
 		s.Style = oneOf(r, "plain", "plain", "key", "prefer", "nested", "graph", "stream")
 		s.Spread = oneOf(r, "constant", "exponential", "bimodal")
 		s.Service = oneOf[time.Duration](r, 40, 120, 300) * time.Millisecond

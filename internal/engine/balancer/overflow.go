@@ -34,7 +34,7 @@ func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_
 		if !p.isFull(next, q) {
 			return next, true
 		}
-		if next.Target.InFlight() < best.Target.InFlight() {
+		if next.Target.InFlight() <= best.Target.InFlight() { // other coordinators fill the earlier ones first
 			best = next
 		}
 	}
