@@ -212,7 +212,8 @@ func TestStreamsThatStallEjectTheirProvider(t *testing.T) {
 		})
 		client := c.Node(0).Server().Client().With(mpreg.Timeout(time.Second))
 		stream := func() (err error) {
-			for _, err = range client.Stream(t.Context(), "f") {
+			for _, failure := range client.Stream(t.Context(), "f") {
+				err = failure
 			}
 			return err
 		}

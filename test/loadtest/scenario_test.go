@@ -190,7 +190,7 @@ func generate(seed uint64) *scenario {
 		}
 		s.Style = oneOf(r, "plain", "plain", "key", "prefer", "nested", "graph", "stream")
 		s.Spread = oneOf(r, "constant", "exponential", "bimodal")
-		s.Service = oneOf[time.Duration](r, 40, 120, 300) * time.Millisecond
+		s.Service = time.Duration(oneOf(r, 40, 120, 300)) * time.Millisecond
 		s.Timeout = oneOf(r, 0, time.Second+20*s.Service)
 		s.Providers, s.Coordinators, s.Functions = 3+r.IntN(4), oneOf(r, 1, 1, 3, 10), oneOf(r, 1, 1, 5, 40)
 		s.Nodes = oneOf(r, max(s.Providers, s.Coordinators), min(s.Providers+s.Coordinators, 12))

@@ -187,7 +187,8 @@ func (w *world) startWorker(t *testing.T, node, worker int) {
 func (w *world) send(ctx context.Context, c *mpreg.Client, j job) (r result, err error) {
 	switch w.Style {
 	case "stream":
-		for r, err = range mpreg.Stream[result](ctx, c, j.Function, j, nil) {
+		for item, failure := range mpreg.Stream[result](ctx, c, j.Function, j, nil) {
+			r, err = item, failure
 		}
 		return r, err
 	case "graph":
