@@ -44,7 +44,11 @@ func (p *pair) warmUp() {
 func (p *pair) begin() *Call {
 	p.pass(1)
 	c := new(Call)
-	c.Begin(p.subject, Terms{Rival: p.rival}, p.clock)
+	if p.rival == (Provider{}) {
+		c.BeginAlone(p.subject, p.clock)
+	} else {
+		c.Begin(p.subject, Terms{Rival: p.rival}, p.now)
+	}
 	return c
 }
 
@@ -315,7 +319,7 @@ func TestConcurrentCallsLeaveNothingBehind(t *testing.T) {
 				var c Call
 				own := providers[i%2]
 				own.Standing(clock())
-				c.Begin(own, Terms{Rival: providers[1-i%2]}, clock)
+				c.Begin(own, Terms{Rival: providers[1-i%2]}, clock())
 				c.End(clock(), ms, Outcome(rand.IntN(5)))
 			}
 		})
@@ -351,7 +355,7 @@ func TestQueueIsNoHang(t *testing.T) {
 	p := newPair()
 	queue := make([]Call, 20)
 	for i := range queue {
-		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.clock)
+		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.now)
 	}
 	start := p.now
 	for i := range queue[:15] {
