@@ -67,6 +67,7 @@ func callsBesideStreams(t *testing.T, subscriptions int) int64 {
 }
 
 func TestIdleStreamsDoNotUnbalanceCalls(t *testing.T) {
+	testkit.Large(t)
 	if n := callsBesideStreams(t, 0); n < getCalls/3 {
 		t.Fatalf("control: %d of %d calls ran on the first provider", n, getCalls)
 	}
@@ -108,6 +109,7 @@ func meanWait(t *testing.T, sigma float64) time.Duration {
 }
 
 func TestUnevenInputsDoNotPileUp(t *testing.T) {
+	testkit.Large(t)
 	const tolerated = 120 * time.Millisecond
 	if wait := meanWait(t, 0); wait > tolerated {
 		t.Fatalf("control: calls of equal duration waited %v on average", wait)
@@ -119,6 +121,7 @@ func TestUnevenInputsDoNotPileUp(t *testing.T) {
 
 // TestStreamLifetimeDoesNotSkewBalancing checks that one long subscription does not make its provider look slow.
 func TestStreamLifetimeDoesNotSkewBalancing(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		var open [3]atomic.Int32
 		c := mpregtest.NewCluster(t, 4, mpregtest.Latency(time.Millisecond), mpregtest.Setup(func(i int, s *mpreg.Server) error {
@@ -161,6 +164,7 @@ func TestStreamLifetimeDoesNotSkewBalancing(t *testing.T) {
 
 // TestBusyZoneShedsOnlyItsExcess checks that time in a queue does not pass for ill health. The zone can serve 40 calls a second.
 func TestBusyZoneShedsOnlyItsExcess(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		var inZone atomic.Int64
 		c := providers(t, 6, func(node int) any {
@@ -185,6 +189,7 @@ func TestBusyZoneShedsOnlyItsExcess(t *testing.T) {
 
 // TestTwoKindsOfInputEjectNobody has so many long calls that a provider's latest few durations may or may not show them.
 func TestTwoKindsOfInputEjectNobody(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		var ran [3]atomic.Int64
 		c := providers(t, 2, func(node int) any {

@@ -52,6 +52,7 @@ func timeoutsAfterReport(t *testing.T, reportTime time.Duration) int64 {
 }
 
 func TestReportDoesNotThrottleOtherClients(t *testing.T) {
+	testkit.Large(t)
 	if n := timeoutsAfterReport(t, 10*time.Second); n > 0 {
 		t.Fatalf("control: %d of %d calls failed after a report of 10 s", n, smallCalls)
 	}

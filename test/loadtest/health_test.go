@@ -20,6 +20,7 @@ import (
 )
 
 func TestBrokenNodeIsAvoidedForAllItsFunctions(t *testing.T) {
+	testkit.Large(t)
 	for _, functions := range []int{1, 40} {
 		t.Run(fmt.Sprint(functions), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -64,6 +65,7 @@ func TestBrokenNodeIsAvoidedForAllItsFunctions(t *testing.T) {
 }
 
 func TestBrokenProviderCostsFewCalls(t *testing.T) {
+	testkit.Large(t)
 	for _, fault := range []string{"panics", "returns an error", "hangs"} {
 		t.Run(fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -180,6 +182,7 @@ func failuresOf(perSecond float64, d time.Duration, call func() error) (failed, 
 // TestFanOutsAloneEjectBrokenProvider checks that neither the cancellation of the other elements nor their full queues hide
 // which provider is broken.
 func TestFanOutsAloneEjectBrokenProvider(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := providers(t, 3, func(node int) any {
 			return mpreg.Func(func(ctx context.Context, d time.Duration) error {
@@ -202,6 +205,7 @@ func TestFanOutsAloneEjectBrokenProvider(t *testing.T) {
 }
 
 func TestStreamsThatStallEjectTheirProvider(t *testing.T) {
+	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := providers(t, 3, func(node int) any {
 			return func(ctx context.Context) iter.Seq2[int, error] {

@@ -58,6 +58,7 @@ func goodput(t *testing.T, percentLong int) int64 {
 }
 
 func TestFewLongTimeoutsKeepGoodput(t *testing.T) {
+	testkit.Large(t)
 	uniform, mixed := goodput(t, 0), goodput(t, 2)
 	if uniform < possibleCalls*85/100 {
 		t.Fatalf("control: only %d of a possible %d calls succeeded with equal timeouts", uniform, possibleCalls)
