@@ -226,3 +226,28 @@ func TestChainsUseAllReplicas(t *testing.T) {
 		}
 	})
 }
+
+// TestCallsOfOthersDoNotRepelCoordinator has long calls of another coordinator on both providers, of which this one sees only its own.
+func TestCallsOfOthersDoNotRepelCoordinator(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var ran [3]atomic.Int64
+		c := providers(t, 2, func(node int) any {
+			return func(ctx context.Context, d time.Duration) error {
+				ran[node].Add(1)
+				return sleep(ctx, d)
+			}
+		})
+		var long sync.WaitGroup
+		defer long.Wait()
+		for range 20 {
+			long.Go(func() { _, _ = c.Node(0).Server().Client().Call(t.Context(), "f", time.Minute) })
+		}
+		_, made := failuresOf(20, 10*time.Second, func() error {
+			_, err := c.Node(1).Server().Client().Call(t.Context(), "f", time.Second/10)
+			return err
+		})
+		if own := ran[1].Load(); own < made/3 {
+			t.Errorf("the coordinator ran %d of its %d calls", own, made)
+		}
+	})
+}
