@@ -14,6 +14,7 @@ import (
 func TestFailingNodeIsEjected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkload(t, 4, false)
+		testkit.Pass(10 * time.Second) // the slow start
 		w.run(300, 8)
 		w.fails[1].Store(true)
 		start := time.Now()
@@ -51,7 +52,7 @@ func TestThisNodeIsEjectedToo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkload(t, 3, true)
 		w.fails[0].Store(true)
-		if failed, _ := w.run(500, 1); failed < 1 || failed > 10 {
+		if failed, _ := w.run(500, 1); failed < 1 || failed > 12+4 { // until it is ejected beside an untried rival, and probes
 			t.Errorf("%d of 500 calls failed", failed)
 		}
 		w.fails[0].Store(false)

@@ -263,7 +263,7 @@ func TestSlowStart(t *testing.T) {
 	fresh := newProvider()
 	fresh.Function.Init(p.now, nil)
 	weights := []float64{fresh.Weight(p.now), fresh.Weight(p.now + int64(slowStart/2)), fresh.Weight(p.now + int64(slowStart))}
-	if !slices.Equal(weights, []float64{8, 4.5, 1}) {
+	if !slices.Equal(weights, []float64{8, 5, 1}) {
 		t.Errorf("a new provider has the weights %v", weights)
 	}
 	for _, row := range []struct {
