@@ -8,21 +8,20 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
-	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // threeShards returns a node that has one shard of f, and knows where two others are.
-func threeShards(t *testing.T) *job.Env {
+func threeShards(t *testing.T) *enginetest.Env {
 	env := enginetest.NewEnv(t)
 	enginetest.Register(t, env, "f", func() {}, "shard=2")
 	enginetest.AddMember(t, env, "m", wire.Offer{Name: "f", Locs: []string{"shard=3", "ssd"}}, wire.Offer{Name: "f", Locs: []string{"shard=1"}})
 	return env
 }
 
-func findShards(ctx context.Context, t *testing.T, env *job.Env, r *wire.Request) ([]string, []wire.LeftOut, *rpcerr.Error) {
+func findShards(ctx context.Context, t *testing.T, env *enginetest.Env, r *wire.Request) ([]string, []wire.LeftOut, *rpcerr.Error) {
 	return newPicker(env).FindShards(ctx, r, &r.Commands[0], &enginetest.NewJob(t, env, r).Waits)
 }
 

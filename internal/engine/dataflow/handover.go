@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -91,7 +90,7 @@ func (h *handover) run(ctx context.Context) {
 func (h *handover) remaining() map[*Record]*wire.Lease {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	leases := h.table.leases(func(node string) bool { return h.nodes[node] })
+	leases := h.table.leasesOn(func(node string) bool { return h.nodes[node] })
 	maps.DeleteFunc(leases, func(_ *Record, l *wire.Lease) bool { return h.failures[l] >= maxHolderAttempts })
 	return leases
 }
@@ -138,7 +137,7 @@ func (h *handover) countFailure(l *wire.Lease) {
 
 // hasRoom reports whether this node can receive a leased result, and store it besides the given number of bytes.
 func (t *Table) hasRoom(l *wire.Lease, besides int64) bool {
-	return l.Size <= t.job.Node.Config.MaxMessageBytes && t.job.Store.Fits(l.Size+besides)
+	return l.Size <= t.job.Node.Config.MaxMessageBytes && t.leases.Store.Fits(l.Size+besides)
 }
 
 // reserve reserves the memory for a move, and reports whether the node has it.
@@ -150,21 +149,20 @@ func (t *Table) reserve(l *wire.Lease) bool {
 // its size with the admission controller, and move releases that. A command that still uses the old lease finds it gone
 // and is dispatched again with the new one.
 func (t *Table) move(ctx context.Context, r *Record, old *wire.Lease) bool {
-	env := t.job.Env
-	defer env.Admission.AddBytes(nil, -old.Size)
-	v, found, err := transfer.Fetch(ctx, env, &wire.Fetch{Node: old.Node, Token: old.Token}, 0, "")
+	defer t.job.Admission.AddBytes(nil, -old.Size)
+	v, found, err := t.leases.Fetch(ctx, &wire.Fetch{Node: old.Node, Token: old.Token}, 0, "")
 	if err != nil || !found {
 		return false
 	}
-	v = env.Store.Hold(v, resultstore.UntilReleased, env.Node.ID)
+	v = t.leases.Store.Hold(v, resultstore.UntilReleased, t.leases.Self)
 	if wire.LeaseOf(v) == nil {
 		return false
 	}
 	replaced := t.replaceLease(r, old, v)
 	if replaced {
-		transfer.Release(env, old)
+		t.leases.Release(old)
 	} else {
-		transfer.Discard(env, v)
+		t.leases.Discard(v)
 	}
 	return true
 }

@@ -29,8 +29,8 @@ func (f *fixture) wantHolder(node string) {
 func TestResultOfDrainingNodeIsMovedOnce(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
-		f.job.Store.NodeLeft("holder")
-		f.job.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
 		f.wantNotices("release")
 		f.wantHolder("self")
 		if n := len(f.holder.Requests()); n != 1 {
@@ -43,7 +43,7 @@ func TestHandoverIsRetried(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
-		f.job.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
 		<-time.After(5 * time.Second)
 		f.wantHolder("holder")
 		f.fetchError.Store(nil)
@@ -56,7 +56,7 @@ func TestHandoverGivesUp(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
-		f.job.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
 		<-time.After(10 * time.Minute)
 		if n := len(f.holder.Requests()); n != maxHolderAttempts {
 			t.Errorf("%d fetches, want %d", n, maxHolderAttempts)
@@ -67,14 +67,14 @@ func TestHandoverGivesUp(t *testing.T) {
 func TestHandoverWaitsForRoom(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.job.Node.Config.MaxLeaseBytes = 150
-		other := f.job.Store.Hold(large, resultstore.UntilReleased, "self")
+		other := f.leases.Store.Hold(large, resultstore.UntilReleased, "self")
 		f.finish(0, f.holder.Lease(1), false)
-		f.job.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
 		<-time.After(time.Minute)
 		if n := len(f.holder.Requests()); n != 0 {
 			t.Errorf("%d fetches of a result that does not fit", n)
 		}
-		f.job.Store.Release(wire.LeaseOf(other).Token)
+		f.leases.Store.Release(wire.LeaseOf(other).Token)
 		<-time.After(maxPause)
 		f.wantHolder("self")
 	})
@@ -87,7 +87,7 @@ func TestHandoverDuringRerunLeaksNothing(t *testing.T) {
 		f.finish(0, f.holder.Lease(1), true)
 		recovered := f.miss(t.Context(), f.consumer(1), "a")
 		f.fetchError.Store(nil)
-		f.job.Store.NodeLeft("holder")
+		f.leases.Store.NodeLeft("holder")
 		f.wantHolder("self")
 		if err := <-recovered; err != nil {
 			t.Error(err)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/job"
-	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -42,14 +41,14 @@ func (l *loss) String() string {
 // route, or have met a handover. It returns nil if the consumer should try again.
 func (t *Table) confirmLoss(ctx context.Context, r *Record, lease *wire.Lease) *loss {
 	j := t.job
-	confirmed := &loss{cluster: j.Cluster, holder: lease.Node}
+	confirmed := &loss{cluster: t.leases.Cluster, holder: lease.Node}
 	pause := minPause
 	for attempt := 0; attempt < t.holderAttempts(r, lease) && ctx.Err() == nil && !confirmed.expired; attempt++ {
 		if attempt > 0 {
 			j.Waits.Wait(ctx, job.Until{Poll: pause})
 			pause = min(2*pause, maxPause)
 		}
-		err := transfer.Probe(ctx, j.Env, lease)
+		err := t.leases.Probe(ctx, lease)
 		if state := t.get(r); state.lease() != lease { // a handover has moved it
 			return nil
 		}
@@ -68,7 +67,7 @@ const maxDrainingAttempts = 4
 
 // holderAttempts returns how often to try to reach the holder of a lease, given what is known about it now.
 func (t *Table) holderAttempts(r *Record, lease *wire.Lease) int {
-	switch state := t.job.Cluster.StateOf(lease.Node); {
+	switch state := t.leases.Cluster.StateOf(lease.Node); {
 	case state == gossip.Dead:
 		return 0
 	case state == gossip.Left: // it may be the only provider, so that a rerun would fail

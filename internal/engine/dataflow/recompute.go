@@ -39,7 +39,7 @@ type recomputation struct {
 // that node are recomputed concurrently.
 func (c *recomputer) recomputeWith(ctx context.Context, input *Record, lost *wire.Lease, others func() []*Record) error {
 	j := c.table.job
-	if m := j.Cluster.ByID(lost.Node); lost.Node == j.Node.ID || m != nil && m.Link() != nil {
+	if m := c.table.leases.Cluster.ByID(lost.Node); lost.Node == j.Node.ID || m != nil && m.Link() != nil {
 		return c.recompute(ctx, input, lost)
 	}
 	helpers := 0

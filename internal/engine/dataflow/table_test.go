@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/job"
+	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -44,7 +45,7 @@ func withTable(t *testing.T, commands []wire.Command, test func(t *testing.T, f 
 		j := enginetest.NewJob(t, env, enginetest.Request(commands...))
 		fallbacks := new(Fallbacks)
 		fallbacks.Init(j)
-		f.Init(j, fallbacks, f)
+		f.Init(j, &transfer.Leases{Self: env.Node.ID, Store: env.Store, Cluster: env.Cluster}, fallbacks, f)
 		test(t, f)
 		f.Close(job.Carrier{})
 		if leases, _, _ := env.Store.Stats(); leases != 0 {

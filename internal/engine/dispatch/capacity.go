@@ -21,7 +21,7 @@ func (t *Task) usesQueue() bool {
 // mustAwaitTurn reports whether the dispatch of a graph's command would overtake calls that wait in the fan-out queue.
 func (t *Task) mustAwaitTurn() bool {
 	j := t.request.job
-	return !t.hasTurn && j.FanOutQueues.Any() && t.inherited == nil && t.usesQueue() && j.FanOutQueues.Has(j, t.spec.Command)
+	return !t.hasTurn && t.request.dispatcher.fanOuts.Any() && t.inherited == nil && t.usesQueue() && t.request.dispatcher.fanOuts.Has(j, t.spec.Command)
 }
 
 // joinsQueue reports whether the task waits in the fan-out queue after its latest rejection. Separate commands and nested
@@ -38,7 +38,7 @@ func (t *Task) joinsQueue() bool {
 func (t *Task) awaitTurn(rejected bool) step {
 	j := t.request.job
 	t.hasTurn = false
-	if err := j.FanOutQueues.Wait(t.ctx, j, t.spec.Command, rejected); err != nil {
+	if err := t.request.dispatcher.fanOuts.Wait(t.ctx, j, t.spec.Command, rejected); err != nil {
 		return t.fail(rpcerr.AfterAttempt(t.previous, err))
 	}
 	t.hasTurn = true
@@ -47,7 +47,7 @@ func (t *Task) awaitTurn(rejected bool) step {
 
 // passTurn lets another call take the place of a task that has ended.
 func (t *Task) passTurn() {
-	if j := t.request.job; t.hasTurn && j.FanOutQueues.Any() && t.usesQueue() {
-		j.FanOutQueues.Done(j, t.spec.Command)
+	if j := t.request.job; t.hasTurn && t.request.dispatcher.fanOuts.Any() && t.usesQueue() {
+		t.request.dispatcher.fanOuts.Done(j, t.spec.Command)
 	}
 }

@@ -87,7 +87,7 @@ func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error, took time.Dur
 		return
 	}
 	waits := r.job.Request.WaitForRoute || rpcerr.IsRestarting(e)
-	if !waits && !r.job.Cluster.Departures.IsProvided(cmd.Function, cmd.Locs) {
+	if !waits && !r.dispatcher.Cluster.Departures.IsProvided(cmd.Function, cmd.Locs) {
 		return
 	}
 	if already := r.crashes.kept.Swap(true); !already {

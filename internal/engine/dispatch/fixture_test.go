@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/engine/report"
+	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -23,9 +24,18 @@ var (
 
 // A node is a dispatcher with scripted peers.
 type node struct {
-	*job.Env
+	*enginetest.Env
 	t          *testing.T
 	dispatcher *Dispatcher
+}
+
+func newNode(t *testing.T, env *enginetest.Env) *node {
+	leases := &transfer.Leases{Self: env.Node.ID, Store: env.Store, Cluster: env.Cluster}
+	return &node{env, t, &Dispatcher{Parts: Parts{
+		Offers: env.Offers, Cluster: env.Cluster, Leases: leases, Retries: new(route.Budgets),
+		Picker: balancer.NewPicker(env.Node, env.Offers, env.Cluster),
+		Runner: invoke.NewRunner(env.Env, env.Offers, env.Cluster.Departures, leases, nil),
+	}}}
 }
 
 // withNode runs a test in a synctest bubble. It checks that every pick has ended afterwards.
@@ -33,7 +43,7 @@ func withNode(t *testing.T, test func(t *testing.T, n *node)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		env := enginetest.NewEnv(t)
-		test(t, &node{env, t, New(balancer.NewPicker(env.Node, env.Offers, env.Cluster), invoke.NewRunner(env, nil), new(route.Budgets))})
+		test(t, newNode(t, env))
 		synctest.Wait()
 		if n := env.Node.Local.InFlight(); n != 0 {
 			t.Errorf("%d local calls are still in flight", n)
@@ -61,7 +71,7 @@ func callOfF() *wire.Request { return enginetest.Request(enginetest.Command("a",
 // request returns the shared state of a request that has begun.
 func (n *node) request(ctx context.Context, j *job.Job) *Request {
 	reporter := new(report.Request)
-	reporter.Init(j)
+	reporter.Init(j, &report.Directory{Offers: n.Offers, Cluster: n.Cluster})
 	reporter.Begin(ctx)
 	j.Output.Open(discard{}, nil)
 	r := new(Request)

@@ -16,7 +16,7 @@ var errCatalogsPending error = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 
 // noTarget handles routing's error. known is the catalog version from before the lookup.
 func (t *Task) noTarget(err error, known uint64) step {
-	members := t.request.job.Cluster
+	members := t.request.dispatcher.Cluster
 	switch {
 	case t.call.query.Hops > 0: // the coordinator tries other nodes
 	case t.waiter.Cause(balancer.Outlook{Catalogs: members.ExpectsCatalogs()}) == balancer.ForCatalogs:
@@ -34,7 +34,7 @@ func (t *Task) noTarget(err error, known uint64) step {
 // caller contacted waits. mayRetry says that a further attempt is allowed. A request that can do without the command does not wait
 // for a worker.
 func (t *Task) outOfTargets(err error, mayRetry bool) step {
-	picker, q := t.request.dispatcher.picker, &t.call.query
+	picker, q := t.request.dispatcher.Picker, &t.call.query
 	err = picker.ExplainRestart(q, err)
 	outlook := balancer.Outlook{Requested: t.request.job.Request.WaitForRoute && !t.ranBefore() && verdict.Of(err).IsUnserved()}
 	if mayRetry && rpcerr.IsRestarting(err) && !t.spec.Optional {
@@ -59,7 +59,7 @@ func (t *Task) waitForProvider(cause balancer.Cause) step {
 // appeared since the lookup. The nodes that were tried stay excluded only while catalogs are awaited, which are polled often.
 func (t *Task) awaitProvider() step {
 	if t.waiter == nil {
-		t.waiter = t.request.dispatcher.picker.NewWaiter(t.ctx, &t.call.query, &t.request.job.Waits)
+		t.waiter = t.request.dispatcher.Picker.NewWaiter(t.ctx, &t.call.query, &t.request.job.Waits)
 	} else if err := t.waitOnce(); err != nil {
 		if t.history.failure == nil {
 			err = cmp.Or(t.call.AuthorizeEntry(nil), err)

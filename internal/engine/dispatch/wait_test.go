@@ -12,18 +12,18 @@ import (
 )
 
 func TestWaitForProvider(t *testing.T) {
-	register := func(t *testing.T, j *job.Job) { enginetest.Register(t, j.Env, "f", func() {}) }
+	register := func(n *node, _ *job.Job) { enginetest.Register(n.t, n.Env, "f", func() {}) }
 	for name, row := range map[string]struct {
 		missing rpcerr.Code
-		event   func(*testing.T, *job.Job) // nil if the wait ends by itself
+		event   func(*node, *job.Job) // nil if the wait ends by itself
 		resumes bool
 	}{
 		"the function appears":  {rpcerr.NotFound, register, true},
 		"a node is unreachable": {rpcerr.Unavailable, nil, true},
-		"the node drains":       {rpcerr.NotFound, func(_ *testing.T, j *job.Job) { j.Node.Enter(nodestate.DrainAnnounced) }, false},
-		"the caller was told that it did not start": {rpcerr.NotFound, func(t *testing.T, j *job.Job) {
+		"the node drains":       {rpcerr.NotFound, func(_ *node, j *job.Job) { j.Node.Enter(nodestate.DrainAnnounced) }, false},
+		"the caller was told that it did not start": {rpcerr.NotFound, func(n *node, j *job.Job) {
 			j.Gate.Close()
-			register(t, j)
+			register(n, j)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestWaitForProvider(t *testing.T) {
 					t.Fatalf("still waiting: %v", waits)
 				}
 				if row.event != nil {
-					row.event(t, j)
+					row.event(n, j)
 				}
 				if err := <-ended; (err == nil) != row.resumes || rpcerr.MayHaveRun(err) {
 					t.Errorf("got %v", err)

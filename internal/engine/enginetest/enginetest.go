@@ -18,12 +18,20 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// An Env has the parts of a node that the engine builds on.
+type Env struct {
+	*job.Env
+	Offers  *registry.Local
+	Store   *resultstore.Store
+	Cluster *cluster.Cluster
+}
+
 // NewEnv returns a configured node with the id "self" that knows no other nodes.
-func NewEnv(t testing.TB) *job.Env {
+func NewEnv(t testing.TB) *Env {
 	t.Helper()
 	cfg, err := config.Resolve(config.Config{}, new(config.ServerOptions))
 	must(t, err)
-	env := &job.Env{Node: nodestate.New("self")}
+	env := &Env{Env: &job.Env{Node: nodestate.New("self")}}
 	env.Node.Configure(cfg, config.ServerOptions{})
 	env.Admission = admission.New(env.Node)
 	env.Offers = registry.NewLocal(new(registry.Registry), &env.Node.Local, func() { env.Cluster.OffersChanged() })
@@ -34,14 +42,14 @@ func NewEnv(t testing.TB) *job.Env {
 }
 
 // OpenStore makes the node lease results above 10 bytes.
-func OpenStore(t testing.TB, env *job.Env) {
+func OpenStore(t testing.TB, env *Env) {
 	env.Node.Config.KeepBytes = 10
 	env.Store.Open()
 	t.Cleanup(func() { must(t, env.Store.Close()) })
 }
 
 // Register registers a Go function or a *registry.Function on the node.
-func Register(t testing.TB, env *job.Env, name string, fn any, locs ...string) {
+func Register(t testing.TB, env *Env, name string, fn any, locs ...string) {
 	t.Helper()
 	f, ok := fn.(*registry.Function)
 	if !ok {
@@ -84,18 +92,18 @@ func Request(commands ...wire.Command) *wire.Request {
 }
 
 // NewJob returns the job of a request from a client with a quota of its own.
-func NewJob(t testing.TB, env *job.Env, r *wire.Request) *job.Job {
+func NewJob(t testing.TB, env *Env, r *wire.Request) *job.Job {
 	t.Helper()
 	return NewJobFrom(t, env, job.ClientOrigin("peer", nil, env.Admission.NewQuota()), r)
 }
 
 // NewJobFrom returns the job of a request, with results in JSON.
-func NewJobFrom(t testing.TB, env *job.Env, origin job.Origin, r *wire.Request) *job.Job {
+func NewJobFrom(t testing.TB, env *Env, origin job.Origin, r *wire.Request) *job.Job {
 	t.Helper()
 	p, err := plan.New(r.Commands, plan.ModeOf(r), r.Return)
 	must(t, err)
 	j := new(job.Job)
-	j.Init(env, &origin, r, p, codec.JSON{})
+	j.Init(env.Env, &origin, r, p, codec.JSON{})
 	return j
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/engine/report"
+	"github.com/mpreg/mpreg/internal/engine/transfer"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
@@ -41,22 +42,24 @@ func (h *host) End(failure *rpcerr.Error, on job.Carrier) {
 }
 
 // newHost returns a graph that is ready to start.
-func newHost(t *testing.T, env *job.Env, r *wire.Request) *host {
+func newHost(t *testing.T, env *enginetest.Env, r *wire.Request) *host {
 	h := &host{failed: make(chan *rpcerr.Error, 1), ended: make(chan *rpcerr.Error, 1)}
 	j := enginetest.NewJob(t, env, r)
-	runner := invoke.NewRunner(env, nil)
+	leases := &transfer.Leases{Self: env.Node.ID, Store: env.Store, Cluster: env.Cluster}
+	runner := invoke.NewRunner(env.Env, env.Offers, env.Cluster.Departures, leases, nil)
 	parts := Parts{Host: h, Job: j, Report: new(report.Request), Dispatch: new(dispatch.Request), Fallbacks: new(dataflow.Fallbacks)}
 	parts.Fallbacks.Init(j)
-	parts.Report.Init(j)
+	parts.Report.Init(j, &report.Directory{Offers: env.Offers, Cluster: env.Cluster})
 	parts.Report.Begin(t.Context())
 	picker := balancer.NewPicker(env.Node, env.Offers, env.Cluster)
-	parts.Dispatch.Init(dispatch.New(picker, runner, new(route.Budgets)), j, parts.Report, false, false)
+	shared := dispatch.Parts{Offers: env.Offers, Cluster: env.Cluster, Leases: leases, Picker: picker, Runner: runner, Retries: new(route.Budgets)}
+	parts.Dispatch.Init(&dispatch.Dispatcher{Parts: shared}, j, parts.Report, false, false)
 	parts.Dispatch.Begin(t.Context(), job.Carrier{}, dispatch.Hints{})
-	h.Scheduler = New(&Shared{Runner: runner, Picker: picker}, parts)
+	h.Scheduler = New(&Shared{Offers: env.Offers, Leases: leases, Runner: runner, Picker: picker}, parts)
 	return h
 }
 
-func start(t *testing.T, env *job.Env, commands ...wire.Command) *host {
+func start(t *testing.T, env *enginetest.Env, commands ...wire.Command) *host {
 	h := newHost(t, env, enginetest.Request(commands...))
 	go h.Start(t.Context(), job.Carrier{})
 	return h
@@ -73,13 +76,13 @@ func (h *host) wantResult(t *testing.T, want string) {
 	}
 }
 
-func withEnv(t *testing.T, test func(t *testing.T, env *job.Env)) {
+func withEnv(t *testing.T, test func(t *testing.T, env *enginetest.Env)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) { test(t, enginetest.NewEnv(t)) })
 }
 
 func TestMapRunsMaxParallelAtOnce(t *testing.T) {
-	withEnv(t, func(t *testing.T, env *job.Env) {
+	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		env.Node.Config.MaxParallel = 3
 		var running atomic.Int32
 		release := make(chan struct{})
@@ -103,7 +106,7 @@ func TestMapRunsMaxParallelAtOnce(t *testing.T) {
 }
 
 func TestFirstFailureCancelsTheRest(t *testing.T) {
-	withEnv(t, func(t *testing.T, env *job.Env) {
+	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		remote := enginetest.Connect(t, env, "remote", func(*wire.Request) *wire.Response { return nil }, wire.Offer{Name: "silent"})
 		release := make(chan struct{})
 		enginetest.Register(t, env, "slow", func(...any) { <-release })
@@ -125,7 +128,7 @@ func TestFirstFailureCancelsTheRest(t *testing.T) {
 // TestGraphSlowsDownForItsOwnConcurrency includes a rejection that arrives only after its cause has finished.
 func TestGraphSlowsDownForItsOwnConcurrency(t *testing.T) {
 	for _, delay := range []time.Duration{0, time.Minute} {
-		withEnv(t, func(t *testing.T, env *job.Env) {
+		withEnv(t, func(t *testing.T, env *enginetest.Env) {
 			env.Node.Options.Invoker = func(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
 				v, err := invoke.Function(ctx, inv)
 				if err != nil {
@@ -143,7 +146,7 @@ func TestGraphSlowsDownForItsOwnConcurrency(t *testing.T) {
 }
 
 func TestFanOutCanceledBeforeFirstCall(t *testing.T) {
-	withEnv(t, func(t *testing.T, env *job.Env) {
+	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		enginetest.Register(t, env, "f", func() { t.Error("the function ran") }, "shard=1")
 		for _, summary := range []bool{true, false} {
 			r := enginetest.Request(enginetest.AtEach("a", "f", "shard=1"))
@@ -158,7 +161,7 @@ func TestFanOutCanceledBeforeFirstCall(t *testing.T) {
 }
 
 func TestFallbackDoesNotHideMissingShards(t *testing.T) {
-	withEnv(t, func(t *testing.T, env *job.Env) {
+	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		enginetest.Register(t, env, "f", func() (int, error) { return 0, errors.New("boom") }, "shard=1")
 		c := enginetest.AtEach("a", "f", "shard=*")
 		c.Options.Optional = &wire.Optional{Fallback: enginetest.JSON("-1")}
@@ -170,7 +173,7 @@ func TestFallbackDoesNotHideMissingShards(t *testing.T) {
 }
 
 func TestFailedElementAbandonsFanOutOfOptionalConsumer(t *testing.T) {
-	withEnv(t, func(t *testing.T, env *job.Env) {
+	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		env.Node.Config.MaxParallel = 1
 		var calls atomic.Int32
 		enginetest.Register(t, env, "f", func(...any) error {
@@ -203,7 +206,7 @@ func TestWhichCommandsAreChained(t *testing.T) {
 		"options":         {[]wire.Command{command("a", "f"), keyed}, nil, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withEnv(t, func(t *testing.T, env *job.Env) {
+			withEnv(t, func(t *testing.T, env *enginetest.Env) {
 				remote := enginetest.Connect(t, env, "remote", func(r *wire.Request) *wire.Response {
 					response := enginetest.Result(enginetest.JSON("1"))
 					if r.Chain {

@@ -15,7 +15,7 @@ import (
 // tell: the function would fail at the first item of an input stream, or return a message without protobuf's rules.
 func (c *Call) checkCodec() error {
 	j := c.job
-	if j.Request.Accept != cborext.BinaryName || j.Codec.Name() == cborext.BinaryName || j.Offers.IsBuiltin(c.cmd.Function) {
+	if j.Request.Accept != cborext.BinaryName || j.Codec.Name() == cborext.BinaryName || c.runner.offers.IsBuiltin(c.cmd.Function) {
 		return nil
 	}
 	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(cborext.BinaryName))

@@ -18,15 +18,19 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+func newRunner(env *enginetest.Env) *Runner {
+	return NewRunner(env.Env, env.Offers, env.Cluster.Departures, nil, nil)
+}
+
 // run calls the function of cmd on a goroutine of its own, with more locs if there are any.
 func run(t *testing.T, r *Runner, cmd wire.Command, locs ...string) (v codec.Value, err error) {
-	j := enginetest.NewJob(t, r.env, enginetest.Request(cmd))
+	j := enginetest.NewJob(t, &enginetest.Env{Env: r.env}, enginetest.Request(cmd))
 	spec := &Spec{Job: j, Request: new(report.Request), Report: new(report.Command), Command: &cmd}
-	spec.Request.Init(j)
+	spec.Request.Init(j, &report.Directory{Offers: r.offers})
 	spec.Report.Init(spec.Request, 0, &cmd, false)
 	var c Call
 	c.Init(t.Context(), r, new(Scope), spec, new(job.Inputs))
-	offer, _ := r.env.Offers.Match(cmd.Function, cmd.Locs)
+	offer, _ := r.offers.Match(cmd.Function, cmd.Locs)
 	calls := 0
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -81,7 +85,7 @@ func TestHooksRunInOrder(t *testing.T) {
 			t.Fatal(err)
 		}
 		enginetest.Register(t, env, "f", func() error { return visit("function") }, "eu")
-		_, err := run(t, NewRunner(env, nil), enginetest.Command("a", "f"))
+		_, err := run(t, newRunner(env), enginetest.Command("a", "f"))
 		enginetest.WantError(t, err, want.code, want.executed)
 		if !slices.Equal(called, hooks[:failing+1]) {
 			t.Errorf("called %q, want %q", called, hooks[:failing+1])
@@ -94,14 +98,14 @@ func TestRunEndsAfterPanicAndGoexit(t *testing.T) {
 	enginetest.Register(t, env, "exits", runtime.Goexit)
 	enginetest.Register(t, env, "panics", func() { panic("boom") })
 	for _, function := range []string{"exits", "panics"} {
-		_, err := run(t, NewRunner(env, nil), enginetest.Command("a", function))
+		_, err := run(t, newRunner(env), enginetest.Command("a", function))
 		enginetest.WantError(t, err, rpcerr.Internal, rpcerr.ExecutedYes)
 	}
 }
 
 func TestShardStaysLastOfPreferredLocs(t *testing.T) {
 	env := enginetest.NewEnv(t)
-	runner := NewRunner(env, nil)
+	runner := newRunner(env)
 	enginetest.Register(t, env, "f", func(ctx context.Context) []any {
 		info, _ := InfoFromContext(ctx)
 		return []any{info.Shard, info.Locs, runner.Activity()[0].Running}

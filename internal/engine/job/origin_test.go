@@ -33,7 +33,7 @@ func TestOrigins(t *testing.T) {
 		"worker":               {nest(job.ClientOrigin("peer", nil, nil), &client), true, "app"},
 		"worker, for the node": {nest(job.ClientOrigin("peer", nil, nil), &own), false, noCaller},
 	} {
-		j := job.Job{Env: env, Origin: row.origin}
+		j := job.Job{Env: env.Env, Origin: row.origin}
 		caller := noCaller
 		if c := j.Origin.Caller(); c != nil {
 			caller = c.Name

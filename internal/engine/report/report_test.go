@@ -11,7 +11,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
-	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -20,9 +19,9 @@ import (
 var errBoom = rpcerr.New(rpcerr.Failed, rpcerr.ExecutedYes, "boom")
 
 // begin returns the reporter of a request that has begun.
-func begin(t *testing.T, env *job.Env, request *wire.Request) *Request {
+func begin(t *testing.T, env *enginetest.Env, request *wire.Request) *Request {
 	r := new(Request)
-	r.Init(enginetest.NewJob(t, env, request))
+	r.Init(enginetest.NewJob(t, env, request), &Directory{Offers: env.Offers, Cluster: env.Cluster})
 	r.Begin(t.Context())
 	return r
 }
@@ -46,7 +45,7 @@ func succeed(ctx context.Context, r *Request, index int, d time.Duration) *Comma
 }
 
 // errorCount returns how many errors the node has recorded for f.
-func errorCount(env *job.Env) (n int64) {
+func errorCount(env *enginetest.Env) (n int64) {
 	for _, e := range env.Node.Failures.Recent("f") {
 		n += e.Count
 	}
@@ -96,8 +95,8 @@ func TestErrorIsCountedOnce(t *testing.T) {
 			r.Undelivered(errBoom)
 		}, 1},
 		"of no command": {func(r *Request) { r.RecordOutcome(errBoom, 1, 0) }, 1},
-		"rejected":      {func(r *Request) { Rejected(r.job, errBoom) }, 1},
-		"undelivered":   {func(r *Request) { Undelivered(r.job, errBoom) }, 1},
+		"rejected":      {func(r *Request) { r.directory.Rejected(r.job, errBoom) }, 1},
+		"undelivered":   {func(r *Request) { r.directory.Undelivered(r.job, errBoom) }, 1},
 		"of an expansion": {func(r *Request) {
 			start(t.Context(), r, 0).Expanded(t.Context(), Expansion{Err: errBoom})
 			r.RecordOutcome(errBoom, 0, 0)

@@ -7,21 +7,24 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
-	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+func leasesOf(env *enginetest.Env) *Leases {
+	return &Leases{Self: env.Node.ID, Store: env.Store, Cluster: env.Cluster}
+}
+
 // load returns the arguments of a command that takes each value as a whole.
-func load(t *testing.T, env *job.Env, values ...codec.Value) ([]string, error) {
+func load(t *testing.T, env *enginetest.Env, values ...codec.Value) ([]string, error) {
 	inv := &hook.Invocation{Command: "b", Args: make([]codec.Value, len(values))}
 	var splices []wire.Splice
 	for i, v := range values {
 		splices = append(splices, wire.Splice{Arg: i, Value: v, Command: "a"})
 	}
-	in, err := Load(t.Context(), enginetest.NewJob(t, env, enginetest.Request(enginetest.Command("b", "f"))), inv, splices)
+	in, err := leasesOf(env).Load(t.Context(), enginetest.NewJob(t, env, enginetest.Request(enginetest.Command("b", "f"))), inv, splices)
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +59,7 @@ func TestLoadSaysWhatIsLost(t *testing.T) {
 		enginetest.OpenStore(t, env)
 		busy := enginetest.Connect(t, env, "busy", enginetest.Fails(rpcerr.InFlightError("in_flight", 1, "")))
 		released := env.Store.Hold(enginetest.JSON("1"), resultstore.UntilReleased, env.Node.ID)
-		Discard(env, released)
+		leasesOf(env).Discard(released)
 		for name, row := range map[string]struct {
 			input codec.Value
 			code  rpcerr.Code
@@ -80,7 +83,7 @@ func TestFetchAsksForwarderIfHolderIsUnknown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		env := enginetest.NewEnv(t)
 		enginetest.Connect(t, env, "forwarder", enginetest.Returns("7"))
-		v, found, err := Fetch(t.Context(), env, &wire.Fetch{Node: "holder"}, 1, "forwarder")
+		v, found, err := leasesOf(env).Fetch(t.Context(), &wire.Fetch{Node: "holder"}, 1, "forwarder")
 		if err != nil || !found || v.String() != "7" {
 			t.Errorf("got %v, %v, %v; want 7", v, found, err)
 		}
@@ -94,7 +97,7 @@ func TestReleaseReachesCopies(t *testing.T) {
 		cache := enginetest.Connect(t, env, "cache", nil)
 		lease := wire.LeaseOf(holder.Lease(1))
 		env.Cluster.RenewLeases(lease.Node, []wire.Token{lease.Token})
-		Release(env, lease, "cache", "unknown")
+		leasesOf(env).Release(lease, "cache", "unknown")
 		synctest.Wait()
 		if !slices.Equal(holder.Notices(), []string{"renew", "release"}) || !slices.Equal(cache.Notices(), []string{"release"}) {
 			t.Errorf("the holder got %q, and the cache %q", holder.Notices(), cache.Notices())
