@@ -32,7 +32,7 @@ func (c *counter) Respond(_ *wire.Response, failure *rpcerr.Error, _ bool, _ job
 // TestPlainCallAllocatesNothing guards the boundaries between the parts, where a value escapes easily.
 func TestPlainCallAllocatesNothing(t *testing.T) {
 	eng := newEngine(t)
-	enginetest.Register(t, eng.env, "f", func() {})
+	enginetest.Register(t, envOf(eng), "f", func() {})
 	r := enginetest.Request(enginetest.Command("a", "f"))
 	mem := new(Memory)
 	options := StartOptions{Scope: new(invoke.Scope), Scratch: make([]byte, 64)}
@@ -54,9 +54,9 @@ func TestPlainCallAllocatesNothing(t *testing.T) {
 func TestReusableMemory(t *testing.T) {
 	eng := newEngine(t)
 	result := strings.Repeat("a", 98) // 100 bytes in JSON
-	enginetest.Register(t, eng.env, "plain", func() string { return result })
-	enginetest.Register(t, eng.env, "context", func(context.Context) string { return result })
-	enginetest.Register(t, eng.env, "values", func(...codec.Value) string { return result })
+	enginetest.Register(t, envOf(eng), "plain", func() string { return result })
+	enginetest.Register(t, envOf(eng), "context", func(context.Context) string { return result })
+	enginetest.Register(t, envOf(eng), "values", func(...codec.Value) string { return result })
 	for function, want := range map[string][2]bool{"plain": {true, true}, "context": {true, false}, "values": {false, false}} {
 		r := enginetest.Request(enginetest.Command("a", function))
 		e, err := eng.Prepare(new(job.OwnOrigin()), r, codec.JSON{}, new(Memory))
@@ -84,7 +84,7 @@ func TestAuthorizersAndReusableMemory(t *testing.T) {
 		eng := newEngine(t)
 		eng.env.Node.Options.AuthorizeEntry = allow
 		eng.env.Node.Options.EntryPolicy = test.policy
-		enginetest.Register(t, eng.env, "f", func() {})
+		enginetest.Register(t, envOf(eng), "f", func() {})
 		r := enginetest.Request(enginetest.Command("a", "f"))
 		e, err := eng.Prepare(new(job.ClientOrigin("peer", nil, nil)), r, codec.JSON{}, new(Memory))
 		if err != nil {
@@ -101,7 +101,7 @@ func TestAuthorizersAndReusableMemory(t *testing.T) {
 func TestObserverSeesOnlyContext(t *testing.T) {
 	eng := newEngine(t)
 	eng.env.Node.Observers.Add(func(context.Context, hook.Event) {})
-	enginetest.Register(t, eng.env, "f", func() {})
+	enginetest.Register(t, envOf(eng), "f", func() {})
 	e, err := eng.Prepare(new(job.OwnOrigin()), enginetest.Request(enginetest.Command("a", "f")), codec.JSON{}, new(Memory))
 	if err != nil {
 		t.Fatal(err)

@@ -192,7 +192,7 @@ func TestRetriesAfterOverload(t *testing.T) {
 		var r Retries
 		r.Add(verdict.Overloaded)
 		defer r.Add(then)
-		return r.Pay(&b, "f", Prospect{Fits: fits})
+		return r.Allow(&b, "f", Prospect{Fits: fits})
 	}
 	for retry(false, verdict.Overloaded) {
 	}

@@ -23,7 +23,7 @@ func TestCanceledSuspectGivesUpItsTurn(t *testing.T) {
 		g := &group{name: "f", counters: new(observe.Counters), isolation: new(isolation), clock: stoppedClock}
 		only := &Worker{node: &nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}}
 		g.add(only, workerOffer{WorkerOffer: wire.WorkerOffer{Function: "f"}})
-		newSuspect := func() *suspect { return &suspect{group: g, call: newCallState(), started: time.Now()} }
+		newSuspect := func() *guest { return &guest{group: g, call: newCallState(), started: time.Now()} }
 
 		running := newSuspect()
 		if err := g.isolation.admit(t.Context(), running); err != nil || running.worker != only {

@@ -19,7 +19,7 @@ func TestFailingNodeIsEjected(t *testing.T) {
 		w.fails[1].Store(true)
 		start := time.Now()
 		failed, share := w.run(3000, 3)
-		if failed < 3 || failed > 3+2+4 { // two more may be under way, and it takes about a second
+		if failed < 3 || failed > 3+2+4 { // two more may be in flight, and it takes about a second
 			t.Errorf("%d of 3000 calls failed in %v", failed, time.Since(start))
 		}
 		if share[2] < 0.4 || share[3] < 0.4 {
