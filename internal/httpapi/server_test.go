@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net"
+	"net/url"
 	"slices"
 	"testing"
 )
@@ -11,8 +12,8 @@ func TestListenerURLs(t *testing.T) {
 		"ws://127.0.0.1:80":  {IP: net.IPv4(127, 0, 0, 1), Port: 80},
 		"ws://[::1%25lo]:80": {IP: net.IPv6loopback, Port: 80, Zone: "lo"},
 	} {
-		if got := listenerURLs("ws", addr); !slices.Equal(got, []string{want}) {
-			t.Errorf("listenerURLs(%v) = %q, want %q", addr, got, want)
+		if got := dialableURLs(url.URL{Scheme: "ws", Host: addr.String()}); !slices.Equal(got, []string{want}) {
+			t.Errorf("dialableURLs(%v) = %q, want %q", addr, got, want)
 		}
 	}
 }

@@ -88,5 +88,6 @@ func PublicReason(err error) string {
 
 // isExternal reports whether a signal says nothing about what the process was doing.
 func isExternal(s syscall.Signal) bool {
-	return s == syscall.SIGKILL || s == syscall.SIGTERM || s == syscall.SIGINT || s == syscall.SIGHUP
+	const sighup = 1 // on every system; package syscall lacks the name for GOOS=js
+	return s == syscall.SIGKILL || s == syscall.SIGTERM || s == syscall.SIGINT || s == sighup
 }
