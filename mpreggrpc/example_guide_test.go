@@ -76,6 +76,13 @@ func Example_firstService() {
 	defer node.Wait()
 	defer stop()
 
+	grpcServer := grpc.NewServer()
+	server.BeforeDrain(func(ctx context.Context) error {
+		context.AfterFunc(ctx, grpcServer.Stop) // ends the streams that outlast DrainTimeout
+		grpcServer.GracefulStop()
+		return nil
+	})
+
 	check(server.Ready(ctx))
 	client := mpreg.NewClient(server.URL())
 	defer client.Close()

@@ -264,6 +264,8 @@ interface Offer {
   locs?: readonly string[];
   /** Whether a call may safely run twice. */
   idempotent?: boolean;
+  /** A call must name one of locs, or have a key if there are none. A key's calls run only on its owner. */
+  sharded?: boolean;
   /** The most calls that run at once, including those that continue after a timeout. 0 means no limit. */
   maxConcurrent?: number;
   doc?: string;

@@ -28,6 +28,7 @@ type description struct {
 	offer
 	Doc        string            `json:"doc"`
 	Idempotent bool              `json:"idempotent"`
+	Sharded    bool              `json:"sharded,omitempty"`
 	Params     []json.RawMessage `json:"params"`
 	Variadic   bool              `json:"variadic"`
 	Keywords   json.RawMessage   `json:"keywords"`
@@ -146,6 +147,7 @@ func (d *description) write(w *bytes.Buffer, nodes string, values []field) {
 		{name: "locs", kind: strings.Join(d.Locs, ",")},
 		{name: "nodes", kind: nodes},
 		{name: "idempotent", kind: map[bool]string{true: "yes", false: "no"}[d.Idempotent]},
+		{name: "sharded", kind: map[bool]string{true: "yes"}[d.Sharded]},
 	}, values...)))
 }
 

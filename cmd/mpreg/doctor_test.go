@@ -22,6 +22,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // examine returns the findings of mpreg doctor, as "step" or "step: FAILED".
@@ -115,6 +116,23 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 	}
 	if steps, _ := examine(t, exitNotExecuted, "--url", url, "--token", "wrong"); steps[len(steps)-1] != "log in: FAILED" {
 		t.Errorf("an unknown token: %q", steps)
+	}
+}
+
+// TestDoctorAsksBelowPath: a mounted node has its probes below its URL, and a listening one at the root, whatever the URL.
+func TestDoctorAsksBelowPath(t *testing.T) {
+	t.Parallel()
+	mux := http.NewServeMux()
+	host := httptest.NewServer(mux)
+	t.Cleanup(host.Close)
+	mounted := nodetest.Serve(t, mpreg.Config{}, mpreg.WithMount("ws://"+host.Listener.Addr().String()+"/rpc"))
+	mux.Handle("/rpc", mounted.HTTP())
+	mux.Handle("/rpc/", mounted.HTTP())
+	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	for _, url := range []string{mounted.URL(), startNode(t, nil) + "/any"} {
+		if got := execute(t.Context(), "", "doctor", "--url", url); !strings.Contains(got.out, "ready for calls") {
+			t.Errorf("%s: %+v", url, got)
+		}
 	}
 }
 

@@ -37,8 +37,8 @@ func (a *api) call(r *http.Request, function string, args ...any) (mpreg.Value, 
 	return client.With(mpreg.Timeout(callTimeout)).Call(r.Context(), function, args...)
 }
 
-// health is the load balancer's health check. It returns 503 as soon as the
-// node starts draining. It needs no credentials, so it calls as the node.
+// health reports the node's state. It needs no credentials, so it calls as the
+// node. A load balancer should check /mpreg/readyz instead.
 func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	client := a.node.Client().With(mpreg.Timeout(callTimeout))
 	status, err := mpreg.Call[mpreg.Status](r.Context(), client, "mpreg.status")

@@ -11,10 +11,6 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// stopTimeout is how long HTTP requests have to finish after the node has
-// drained.
-const stopTimeout = 10 * time.Second
-
 // service is an HTTP server with a node mounted at /mpreg. /health and /orders
 // are its own JSON routes. The node accepts WebSocket connections at /mpreg,
 // and serves its HTTP API and health checks below that path.
@@ -56,10 +52,8 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 }
 
 // serve runs the service until ctx is canceled, then shuts it down gracefully.
-// The node drains first, because http.Server.Shutdown does not wait for
-// hijacked connections such as WebSockets. While it drains, the routes return
-// 503, so a load balancer that polls /health stops sending traffic. The HTTP
-// server shuts down last.
+// The HTTP server stops first, while the node still serves the calls of its
+// handlers. That leaves WebSockets open, so the node can then drain.
 func (s *service) serve(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -68,11 +62,8 @@ func (s *service) serve(ctx context.Context) error {
 		defer stop() // the node is unreachable without the HTTP server
 		web <- s.web.Serve(s.listener)
 	}()
-	err := s.node.Serve(ctx)
-
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-	defer cancel()
-	err = errors.Join(err, s.web.Shutdown(ctx))
+	s.node.BeforeDrain(s.web.Shutdown)
+	err := errors.Join(s.node.Serve(ctx), s.web.Close()) // Close ends the requests that have outlasted the timeout
 	if webErr := <-web; !errors.Is(webErr, http.ErrServerClosed) {
 		err = errors.Join(err, webErr)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestRoutes(t *testing.T) {
@@ -51,8 +52,7 @@ func TestRoutes(t *testing.T) {
 	c.expect("GET", "/orders", "", 200, `[{"id":1,"product":"coffee","quantity":100,"cents":45000}]`)
 }
 
-// Calls in flight at shutdown complete. Until they do, the HTTP routes return
-// 503.
+// Calls in flight at shutdown complete, although the port is closed.
 func TestStop(t *testing.T) {
 	log := logBuffer{stopped: make(chan struct{})}
 	s := newTestService(t, slog.New(slog.NewTextHandler(&log, nil)))
@@ -81,18 +81,7 @@ func TestStop(t *testing.T) {
 	<-begun
 	stop()
 
-	c := newCustomer(t, "http://"+s.listener.Addr().String())
-	status := http.StatusOK
-	for status == http.StatusOK { // until the node has begun to drain
-		status, _, _ = c.ask("GET", "/health", "")
-	}
-	if status != http.StatusServiceUnavailable {
-		t.Errorf("GET /health: %d, want 503", status)
-	}
-	status, answer, header := c.ask("POST", "/orders", `{"product":"tea","quantity":1}`)
-	if want := `{"error":"Service Unavailable"}`; status != http.StatusServiceUnavailable || answer != want || header.Get("Retry-After") != "1" {
-		t.Errorf("POST /orders: %d %s, Retry-After %q, want 503 %s, 1", status, answer, header.Get("Retry-After"), want)
-	}
+	testkit.Eventually(t, "the drain", func() bool { return s.node.Ready(t.Context()) != nil })
 	late := mpreg.NewClient(s.node.URL())
 	defer late.Close()
 	if _, err := late.Call(t.Context(), "orders.list"); !errors.Is(err, mpreg.Unavailable) {
@@ -111,11 +100,8 @@ func TestStop(t *testing.T) {
 	if err := <-served; err != nil {
 		t.Errorf("serve returned %v", err)
 	}
-	logged := log.final(t)
-	for _, line := range []string{`msg="node started" part=mpreg node=orders`, `msg="request failed" part=http method=POST path=/orders status=503`} {
-		if !strings.Contains(logged, line) {
-			t.Errorf("the service's logger has no line with %s:\n%s", line, logged)
-		}
+	if logged, line := log.final(t), `msg="node started" part=mpreg node=orders`; !strings.Contains(logged, line) {
+		t.Errorf("the service's logger has no line with %s:\n%s", line, logged)
 	}
 }
 

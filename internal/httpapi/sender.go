@@ -62,7 +62,7 @@ func (s *Sender) Do(ctx context.Context, request *wire.Request, results codec.Co
 		h.engine.CountRejected(origin, request, e)
 		return nil, e
 	}
-	response, err := h.engine.Caller(origin, results).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
+	response, err := h.engine.Caller(origin, results).Within(s.r.Context()).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,9 @@ func (s *Sender) Codec() codec.Codec { return s.handler.engine.Caller(s.origin(n
 func (s *Sender) HasCodec() bool { return s.handler.engine.Caller(s.origin(nil), nil).HasCodec() }
 
 // Ready waits until the node accepts requests, or ctx is done.
-func (s *Sender) Ready(ctx context.Context) error { return s.handler.node.WaitAccepting(ctx) }
+func (s *Sender) Ready(ctx context.Context) error {
+	return s.handler.engine.Caller(s.origin(nil), nil).Within(s.r.Context()).Ready(ctx)
+}
 
 func (s *Sender) origin(quota *admission.Quota) job.Origin {
 	return job.ClientOrigin(s.r.RemoteAddr, s.caller.Identity(), quota)

@@ -324,7 +324,8 @@ func (p *Pool) publish(tx *registry.Tx, g *group) {
 	if d := o.Declared; d != nil && g.hidesSignature {
 		o.Declared = &registry.Declaration{Schemas: d.Schemas, Stream: d.Stream}
 	}
-	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && reflect.DeepEqual(before.Declared, o.Declared) {
+	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && before.Sharded == o.Sharded &&
+		reflect.DeepEqual(before.Declared, o.Declared) {
 		return
 	}
 	var fn *registry.Function

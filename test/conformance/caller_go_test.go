@@ -162,6 +162,9 @@ func (g goCaller) graph(r request) *mpreg.Request {
 		if cmd.RequireShards > 0 {
 			c.RequireShards(cmd.RequireShards)
 		}
+		if cmd.Key != "" {
+			c.Key(cmd.Key)
+		}
 		if o := cmd.Optional; o != nil {
 			c.Optional(time.Duration(o.AfterMS)*time.Millisecond, g.value(o.Fallback))
 		}

@@ -71,6 +71,7 @@ type command struct {
 	Args     []json.RawMessage          `json:"args,omitempty"`
 	Kwargs   map[string]json.RawMessage `json:"kwargs,omitempty"`
 	Refs     map[string][]string        `json:"refs,omitempty"`
+	Key      string                     `json:"key,omitempty"`
 	Optional *optional                  `json:"optional,omitempty"`
 	Input    *int                       `json:"input,omitempty"` // set by the websocket caller
 
@@ -87,7 +88,7 @@ type optional struct {
 // plainCall returns the command of a request that is not a graph.
 func (r request) plainCall() (command, bool) {
 	cmd := r.commands[0]
-	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && !r.mayBePartial()
+	return cmd, len(r.commands) == 1 && cmd.Name == cmd.Fun && cmd.Key == "" && !r.mayBePartial()
 }
 
 // plainFanOut reports whether r is a plain call for each shard, for which HTTP and the CLI have a short form.

@@ -40,6 +40,7 @@ type callInfo struct {
 type function struct {
 	fn            any // func(context.Context, A...) (R, error)
 	idempotent    bool
+	sharded       bool
 	maxConcurrent int
 	locs          []string
 	params        []string // the names in the Python worker
@@ -81,6 +82,7 @@ func functions(h goHost, p *probes) map[string]function {
 		"block":                     {fn: s.block},
 		"block-idempotent":          {fn: s.block, idempotent: true},
 		"block-serially":            {fn: s.block, maxConcurrent: 1},
+		"block-sharded":             {fn: s.block, maxConcurrent: 1, sharded: true},
 		"block-stubbornly":          {fn: s.blockStubbornly},
 		"block-stubbornly-serially": {fn: s.blockStubbornly, maxConcurrent: 1},
 		"block-then-fill":           {fn: s.blockThenFill},

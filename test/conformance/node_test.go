@@ -40,6 +40,9 @@ func (n *node) register(t *testing.T, probes *probes) {
 		if f.idempotent {
 			opts = append(opts, mpreg.Idempotent())
 		}
+		if f.sharded {
+			opts = append(opts, mpreg.Sharded())
+		}
 		if f.params != nil {
 			opts = append(opts, mpreg.Params(f.params...))
 		}

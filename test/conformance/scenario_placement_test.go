@@ -58,3 +58,27 @@ func hangingProvider(c *cell) {
 		end()
 	}
 }
+
+func shardedFunction(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	c.addHost()
+	p := c.newProbe()
+	c.wantError(c.do(graph(step("write", "block-sharded", p.key))), mpreg.InvalidRequest, no)
+	c.wantRuns(p, 0)
+
+	var commands []command
+	for i := range 4 { // a key that is only a hint would move from the third on
+		commands = append(commands, step(fmt.Sprint("write-", i), "block-sharded", p.key))
+		commands[i].Key = "ada"
+	}
+	req, first := c.startRunning(graph(commands...), p)
+	p.release()
+	for range len(commands) - 1 {
+		if r, early := c.awaitRun(req, p); r.host != first.host {
+			c.Fatalf("the key ran on two executors: %v", early)
+		}
+	}
+	if got := c.await(req); got.Err != nil || len(got.Results) != len(commands) {
+		c.Fatalf("got %v, want %d results", got, len(commands))
+	}
+}

@@ -39,6 +39,7 @@ var scenarios = []scenario{
 	{"drain/server-client", drainServerClient, "A running function can call through `Server.Client` while its node drains."},
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
 	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
+	{"routing/sharded", shardedFunction, "A sharded function needs a key, whose calls wait for its owner although another provider is idle."},
 	{"availability/joining", joiningCoordinator, "A node that has just started waits for the functions of the others."},
 	{"availability/ready", readyReplacement, "Once a new provider is ready, the old one can stop."},
 	{"availability/connection", brokenConnection, "An idempotent call survives a broken connection to its only provider."},
@@ -293,7 +294,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"graph/*", "fan-out/*", "partial/*", "executed/wide-retry", "executed/idempotent-client", "errors/application",
-			"availability/chain", "availability/handover",
+			"availability/chain", "availability/handover", "routing/sharded",
 		},
 		[]string{stubsCaller}, "The scenario sends only call graphs, and a stub makes single calls.",
 	},

@@ -71,7 +71,7 @@ func startWorker(t *testing.T, e endpoint, probes *probes) *jsonWorker {
 	})
 	var offers []any
 	for name, f := range w.functions {
-		offer := map[string]any{"fun": name, "idempotent": f.idempotent, "max_concurrent": f.maxConcurrent}
+		offer := map[string]any{"fun": name, "idempotent": f.idempotent, "sharded": f.sharded, "max_concurrent": f.maxConcurrent}
 		if f.locs != nil {
 			offer["locs"] = f.locs
 		}

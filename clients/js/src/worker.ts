@@ -35,6 +35,8 @@ export interface Offer {
   locs?: readonly string[];
   /** Whether a call may safely run twice. */
   idempotent?: boolean;
+  /** A call must name one of locs, or have a key if there are none. A key's calls run only on its owner. */
+  sharded?: boolean;
   /** The most calls that run at once, including those that continue after a timeout. 0 means no limit. */
   maxConcurrent?: number;
   doc?: string;
@@ -51,7 +53,7 @@ export type Offers = Readonly<Record<string, WorkerFunction | Offer | readonly (
 
 const offerTypes: OptionTypes<Offer> = {
   run: "function", module: "string or object", locs: "array", idempotent: "boolean", maxConcurrent: "number",
-  doc: "string", schema: "object", signature: "string", codec: "string", input: "object",
+  doc: "string", schema: "object", signature: "string", codec: "string", input: "object", sharded: "boolean",
 };
 
 /** One function with one set of locs. */
@@ -177,7 +179,7 @@ export class Worker {
 
   #registration(name: string, offer: Offer): Registration {
     checkOptions(`function "${name}"`, offer, offerTypes);
-    const { module, idempotent, doc, schema, signature, codec } = offer;
+    const { module, idempotent, sharded, doc, schema, signature, codec } = offer;
     checkCodec(codec, this.connection.config.cbor);
     const input = offer.input && inputParameter(name, offer.input);
     const threads = module && !offer.run ? new ThreadPool(String(module), name, input?.position) : undefined;
@@ -186,7 +188,7 @@ export class Worker {
     if (!run) throw new TypeError(`function "${name}" needs the option run or module`);
     const locs = [...new Set(offer.locs)];
     const limit = offer.maxConcurrent === Infinity ? 0 : (offer.maxConcurrent ?? (threads ? defaultThreads() : 0));
-    const wire = { fun: name, locs, idempotent, max_concurrent: limit, doc, schema, signature, input, accept: codec === "cbor" ? codec : undefined };
+    const wire = { fun: name, locs, idempotent, sharded, max_concurrent: limit, doc, schema, signature, input, accept: codec === "cbor" ? codec : undefined };
     encodeMessage(wire); // throws here, and not in a later HELLO, if the schema cannot be sent
     const identity = JSON.stringify([name, ...[...locs].sort()]);
     return { worker: this, name, locs, identity, run, input, slots: new Slots(limit), threads, wire };

@@ -22,6 +22,9 @@ const (
 	// waits at most twice as long.
 	maxRestartWait = 10 * time.Second
 
+	// maxOwnerWait is how long a call waits for the news that its key has another owner, which takes well under a second.
+	maxOwnerWait = 2 * time.Second
+
 	// responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the
 	// remaining time. The caller has the same deadline, and would otherwise time out just before learning
 	// that the call did not start, and why.
@@ -32,6 +35,7 @@ const (
 type Outlook struct {
 	Catalogs  bool      // the functions of some node are on their way
 	Requested bool      // the caller has asked to wait
+	Owner     bool      // the owner of its key no longer serves it
 	Exited    time.Time // the latest exit of a restarting worker that would do, or zero
 }
 
@@ -44,6 +48,7 @@ const (
 	ForCatalogs
 	ForRoute
 	ForRestart
+	ForOwner
 )
 
 // A Waiter is the state of a command that waits for a provider, for whatever cause.
@@ -74,6 +79,8 @@ func (w *Waiter) Cause(o Outlook) Cause {
 		return ForRoute
 	case time.Since(o.Exited) < maxRestartWait && waited < 2*maxRestartWait && (w == nil || w.ctx.Err() == nil):
 		return ForRestart
+	case o.Owner && waited < maxOwnerWait:
+		return ForOwner
 	}
 	return NoCause
 }

@@ -37,6 +37,7 @@ func (t *Task) outOfTargets(err error, mayRetry bool) step {
 	picker, q := t.request.dispatcher.Picker, &t.call.query
 	err = picker.ExplainRestart(q, err)
 	outlook := balancer.Outlook{Requested: t.request.job.Request.WaitForRoute && !t.ranBefore() && verdict.Of(err).IsUnserved()}
+	outlook.Owner = q.Owned() && (t.history.unserved || verdict.Of(err).IsUnserved())
 	if mayRetry && rpcerr.IsRestarting(err) && !t.spec.Optional {
 		outlook.Exited = picker.RestartingSince(q)
 		if outlook.Exited.IsZero() && t.history.mayRetry { // a response has overtaken the catalog of its node
@@ -80,7 +81,7 @@ func (t *Task) waitOnce() error {
 	var draining <-chan struct{}
 	if t.cause == balancer.ForCatalogs {
 		reason = rpcerr.AfterAttempt(reason, errCatalogsPending)
-	} else if j.IsSingle() && !j.Origin.Nested() { // its caller could wait on another node instead
+	} else if t.cause != balancer.ForOwner && j.IsSingle() && !j.Origin.Nested() { // its caller could wait on another node instead
 		draining = j.Node.Entered(nodestate.DrainAnnounced)
 	}
 	missing := rpcerr.From(reason).At(cmd.Name, cmd.Function, "")
@@ -91,7 +92,7 @@ func (t *Task) waitOnce() error {
 	}
 	t.waiter.Wait(t.cause, missing, draining)
 	switch {
-	case ctx.Err() != nil && t.ctx.Err() == nil && t.cause == balancer.ForRestart:
+	case ctx.Err() != nil && t.ctx.Err() == nil && t.cause >= balancer.ForRestart:
 		return missing // the caller has not asked to wait, so it learns why there is no provider
 	case ctx.Err() != nil, !j.Gate.EndWait(missing):
 		// The order matters. On timeout EndWait is skipped, so the gate keeps missing for a concurrent

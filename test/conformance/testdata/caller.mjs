@@ -26,6 +26,7 @@ function add(request, command, added) {
   const c = request.add(command.fun, ...args);
   if (command.at_each) c.atEach(...command.at_each);
   if (command.require_shards) c.requireShards(command.require_shards);
+  if (command.key) c.key(command.key);
   if (command.optional) c.optional({ timeout: command.optional.after_ms || undefined, fallback: command.optional.fallback });
   return c;
 }

@@ -85,6 +85,8 @@ class Graph:
         added = self.request.add(command["fun"], *args, **command.get("kwargs", {}))
         if "at_each" in command:
             added.at_each(*command["at_each"], require_shards=command.get("require_shards", 0))
+        if "key" in command:
+            added.key(command["key"])
         if optional := command.get("optional"):
             added.optional(optional["fallback"], timeout=optional["after_ms"] / 1000 or None)
         return added

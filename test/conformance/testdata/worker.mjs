@@ -109,6 +109,7 @@ function probedFunctions(worker) {
     "block-with": block,
     "block-idempotent": { run: block, idempotent: true },
     "block-serially": { run: block, maxConcurrent: 1 },
+    "block-sharded": { run: block, maxConcurrent: 1, sharded: true },
     "block-stubbornly": blockStubbornly,
     "block-stubbornly-serially": { run: blockStubbornly, maxConcurrent: 1 },
     async "block-then-fill"(key, size) {

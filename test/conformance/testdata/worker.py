@@ -139,6 +139,7 @@ def probed_functions(worker):
         ("block-with", block, {}),
         ("block-idempotent", block, {"idempotent": True}),
         ("block-serially", block, {"max_concurrent": 1}),
+        ("block-sharded", block, {"max_concurrent": 1, "sharded": True}),
         ("block-stubbornly", block_stubbornly, {}),
         ("block-stubbornly-serially", block_stubbornly, {"max_concurrent": 1}),
         ("block-then-fill", block_then_fill, {}),

@@ -1,0 +1,113 @@
+package doctest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/mpreg/mpreg"
+)
+
+// These examples back docs/guides/sharding.md, and the host service of docs/guides/shutdown.md.
+
+type hitLimiter struct{ hits atomic.Int64 }
+
+func (l *hitLimiter) hit(string) bool { return l.hits.Add(1) == 1 }
+
+type shardStore struct{}
+
+func (shardStore) put(string) {}
+
+func (shardStore) save() error {
+	fmt.Println("saved")
+	return nil
+}
+
+// serveUntilStopped runs a node, and returns a function that stops it.
+func serveUntilStopped(server *mpreg.Server) (stop func()) {
+	running, cancel := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(running) }()
+	check(server.Ready(ctx))
+	return func() {
+		cancel()
+		check(<-served)
+	}
+}
+
+func Example_guideShardsByKey() {
+	server, err := mpreg.NewServer(mpreg.Config{}, quiet)
+	check(err)
+	defer serveUntilStopped(server)()
+	client, user, limiter := server.Client(), "ada", new(hitLimiter)
+	server.MustRegister("hit", mpreg.Func(limiter.hit, mpreg.Sharded()))
+	for range 2 {
+		allowed, err := mpreg.Call[bool](ctx, client.With(mpreg.Key(user)), "hit", user)
+		fmt.Println(allowed, err)
+	}
+	replicate := func() error {
+		owners, err := server.Owners(ctx, "hit", user, 2)
+		if err != nil {
+			return err
+		}
+		for _, owner := range owners[min(1, len(owners)):] {
+			_, err = client.With(mpreg.OnNode(owner.ID)).Call(ctx, "hit", user)
+		}
+		return err
+	}
+	check(replicate())
+
+	handOver := func(context.Context) error {
+		fmt.Println("handed over")
+		return nil
+	}
+	server.BeforeDrain(func(ctx context.Context) error {
+		if err := server.UnregisterAndWait(ctx, "shard.add"); err != nil {
+			return err
+		}
+		return handOver(ctx)
+	})
+	// Output:
+	// true <nil>
+	// false <nil>
+	// handed over
+}
+
+func Example_guideShardsByLoc() {
+	server, failure := mpreg.NewServer(mpreg.Config{}, quiet)
+	check(failure)
+	defer serveUntilStopped(server)()
+	var store shardStore
+	err := server.Register("put", mpreg.Func(store.put, mpreg.Sharded()), "shard=7")
+	check(err)
+	_, err = server.Client().Call(ctx, "put", "tea")
+	fmt.Println(errors.Is(err, mpreg.InvalidRequest))
+	giveUp := func() error {
+		if err := server.UnregisterAndWait(ctx, "put", "shard=7"); err != nil {
+			return err
+		}
+		return store.save()
+	}
+	check(giveUp())
+	// Output:
+	// true
+	// saved
+}
+
+func Example_guideHostService() {
+	server, err := mpreg.NewServer(mpreg.Config{}, quiet)
+	check(err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	web := &http.Server{ReadHeaderTimeout: time.Minute}
+	ended := make(chan error, 1)
+	go func() { ended <- web.Serve(listener) }()
+	server.BeforeDrain(web.Shutdown)
+	serveUntilStopped(server)()
+	fmt.Println(<-ended)
+	// Output: http: Server closed
+}

@@ -1,0 +1,53 @@
+package embedtest_test
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+func newCluster(t *testing.T, n int, setup func(int, *mpreg.Server) error) *mpregtest.Cluster {
+	quiet := func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)} }
+	return mpregtest.NewCluster(t, n, mpregtest.Latency(time.Millisecond), mpregtest.Seeds(min(n, 3)),
+		mpregtest.ServerOptions(quiet), mpregtest.Setup(setup))
+}
+
+// where registers a function of that name, which returns the name of its node.
+func where(opts ...mpreg.FuncOption) func(int, *mpreg.Server) error {
+	return func(_ int, s *mpreg.Server) error {
+		return s.Register("where", mpreg.Func(func(...any) string { return s.Name() }, opts...))
+	}
+}
+
+const keys = 100
+
+// place returns the node that runs "where" for each key.
+func place(t *testing.T, client *mpreg.Client) (nodes [keys]string) {
+	var running sync.WaitGroup
+	for key := range keys {
+		running.Go(func() {
+			var err error
+			if nodes[key], err = mpreg.Call[string](t.Context(), client.With(mpreg.Key(key)), "where"); err != nil {
+				t.Errorf("key %d: %v", key, err)
+			}
+		})
+	}
+	running.Wait()
+	return nodes
+}
+
+func wantRejection(t *testing.T, what string, err error, code mpreg.Code) {
+	t.Helper()
+	if e := nodetest.AsError(t, err); e.Code != code || e.Executed != mpreg.ExecutedNo {
+		t.Errorf("%s: got %v, want %v and not executed", what, err, code)
+	}
+}

@@ -1,0 +1,257 @@
+package embedtest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// TestLimitHoldsUnderOverload sends one key ten times the calls that its owner can run, through all nodes, and hedges them.
+func TestLimitHoldsUnderOverload(t *testing.T) {
+	testkit.Large(t)
+	synctest.Test(t, func(t *testing.T) {
+		const limit, service = 100, 10 * time.Millisecond
+		c := newCluster(t, 20, func(_ int, s *mpreg.Server) error {
+			var hits atomic.Int64
+			hit := func() bool {
+				testkit.Pass(service)
+				return hits.Add(1) <= limit
+			}
+			return s.Register("hit", mpreg.Func(hit, mpreg.Sharded(), mpreg.Idempotent(), mpreg.MaxConcurrent(2)))
+		})
+		var allowed, denied atomic.Int64
+		var running sync.WaitGroup
+		for i := range 2000 {
+			client := c.Node(i%20).Server().Client().With(mpreg.Key("ada"), mpreg.Hedge(time.Millisecond), mpreg.Timeout(time.Second))
+			running.Go(func() {
+				switch ok, err := mpreg.Call[bool](t.Context(), client, "hit"); {
+				case err != nil:
+					wantRejection(t, "a call beyond the capacity", err, mpreg.ResourceExhausted)
+				case ok:
+					allowed.Add(1)
+				default:
+					denied.Add(1)
+				}
+			})
+			testkit.Pass(service / 20)
+		}
+		running.Wait()
+		if allowed.Load() != limit || denied.Load() < 90 {
+			t.Errorf("%d hits were allowed and %d denied, want %d and about 100", allowed.Load(), denied.Load(), limit)
+		}
+	})
+}
+
+// TestRollingRestartMovesKeysTwice calls all keys, through one node after the other, throughout a rolling restart.
+func TestRollingRestartMovesKeysTwice(t *testing.T) {
+	testkit.Large(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 20, where(mpreg.Sharded()))
+		last, moves := place(t, c.Node(0).Server().Client()), 0
+		observe := func(through int) {
+			for key, node := range place(t, c.Node(through%20).Server().Client()) {
+				if node != last[key] {
+					last[key] = node
+					moves++
+				}
+			}
+		}
+		for i, node := range c.Nodes() {
+			stopped := testkit.Later(func() (any, error) { return nil, node.Stop() })
+			for k := range 4 {
+				observe(i + 1 + 5*k)
+			}
+			testkit.Must(t, (<-stopped).Err)
+			node.Restart()
+			for k := range 4 {
+				observe(i + 5*k)
+			}
+			c.WaitConverged()
+		}
+		if moves < 2*keys || moves > 2*keys+keys/5 {
+			t.Errorf("%d keys moved %d times, want about twice each", keys, moves)
+		}
+	})
+}
+
+func TestOwnersPredictRouting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, where(mpreg.Sharded()))
+		var order [keys][]mpreg.Provider
+		for key := range keys {
+			for _, node := range c.Nodes() {
+				owners, err := node.Server().Owners(t.Context(), "where", strconv.Itoa(key), 9)
+				if err != nil || len(owners) != 4 || order[key] != nil && !slices.Equal(owners, order[key]) {
+					t.Fatalf("key %d at %s: got %v, %v; the others have %v", key, node.Name(), owners, err, order[key])
+				}
+				order[key] = owners
+			}
+		}
+		check := func(without string) {
+			for key, got := range place(t, c.Node(0).Client()) {
+				want := slices.DeleteFunc(slices.Clone(order[key]), func(p mpreg.Provider) bool { return p.Name == without })[0]
+				if got != want.Name {
+					t.Errorf("key %d ran on %s, want %s", key, got, want.Name)
+				}
+			}
+		}
+		check("")
+		c.Node(2).Server().Unregister("where")
+		check(c.Node(2).Name()) // at once, before the others know
+		if owners, err := c.Node(0).Server().Owners(t.Context(), "where", "ada", 1, "gpu"); len(owners) > 0 || err != nil {
+			t.Errorf("owners with a loc that nobody has: %v, %v", owners, err)
+		}
+	})
+}
+
+func TestKeysSurviveCrashOfTheirOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, where(mpreg.Sharded(), mpreg.Idempotent()))
+		client := c.Node(0).Server().Client()
+		before := place(t, client)
+		c.Node(3).Kill()
+		for key, node := range place(t, client) {
+			if moved := node != before[key]; moved != (before[key] == c.Node(3).Name()) {
+				t.Errorf("key %d was on %s, and is on %s", key, before[key], node)
+			}
+		}
+	})
+}
+
+func TestPausedOwnerKeepsItsKeys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5, where(mpreg.Sharded()))
+		client := c.Node(0).Server().Client()
+		before := place(t, client)
+		c.Node(3).Freeze()
+		time.AfterFunc(5*time.Second, c.Node(3).Thaw)
+		testkit.Pass(4500 * time.Millisecond) // it is suspect by now
+		if place(t, client) != before {
+			t.Error("keys have moved")
+		}
+	})
+}
+
+func TestStartingAndDrainingNodesAgreeOnKeys(t *testing.T) {
+	for name, opts := range map[string][]mpreg.FuncOption{"hint": nil, "sharded": {mpreg.Sharded()}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 5, where(opts...))
+				node, others := c.Node(4), c.Node(0).Server().Client()
+				before := place(t, others)
+				node.Server().MustRegister("session", func(ctx context.Context) bool {
+					testkit.Pass(10 * time.Second)
+					return place(t, mpreg.FromContext(ctx)) == place(t, others)
+				})
+				agrees := testkit.Later(func() (bool, error) { return mpreg.Call[bool](t.Context(), node.Server().Client(), "session") })
+				synctest.Wait()
+				testkit.Must(t, node.Stop())
+				if got := <-agrees; !got.Value {
+					t.Errorf("the draining node routes keys differently (%v)", got.Err)
+				}
+				testkit.Pass(time.Second)
+				node.Restart()
+				if place(t, node.Server().Client()) != before {
+					t.Error("the starting node routes keys differently")
+				}
+			})
+		})
+	}
+}
+
+func TestGraphsRespectOwners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, s *mpreg.Server) error {
+			if i == 0 {
+				return nil
+			}
+			return errors.Join(where(mpreg.Sharded(), mpreg.MaxConcurrent(1))(i, s), s.Register("id", func(key int) int { return key }))
+		})
+		client := c.Node(0).Client()
+		want := owners(t, c.Node(0).Server())
+		for key := range 10 {
+			r := mpreg.NewRequest()
+			id := r.Add("id", key)
+			computed := r.Add("where", id).Key(id)
+			each := r.Add("where", r.Add("echo", make([]int, 30)).Each()).Key(key)
+			r.Return(computed, each)
+			response, err := client.Do(t.Context(), r)
+			testkit.Must(t, err)
+			node, _ := mpreg.Get[string](response, computed)
+			nodes, _ := mpreg.Get[[]string](response, each)
+			if got := slices.Compact(append(nodes, node)); len(nodes) != 30 || !slices.Equal(got, want[key:key+1]) {
+				t.Errorf("key %d ran on %q, want %s", key, got, want[key])
+			}
+		}
+		chain := mpreg.NewRequest()
+		chain.Add("where", chain.Add("id", 1))
+		_, err := client.Do(t.Context(), chain)
+		wantRejection(t, "a command without a key that follows another", err, mpreg.InvalidRequest)
+	})
+}
+
+func TestCallMustNameShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(i int, s *mpreg.Server) error {
+			put := mpreg.Func(func() int { return i }, mpreg.Sharded())
+			return errors.Join(where(mpreg.Sharded())(i, s), s.SetResources("zone=a"), s.Register("put", put, fmt.Sprint("shard=", i)))
+		})
+		client := c.Node(0).Client()
+		for name, option := range map[string]mpreg.CallOption{
+			"nothing": nil, "a resource": mpreg.At("zone=a"), "a key": mpreg.Key(1), "a node": mpreg.OnNode(c.Node(1).Name()),
+		} {
+			_, err := client.With(option).Call(t.Context(), "put")
+			wantRejection(t, "sharded by locs, with "+name, err, mpreg.InvalidRequest)
+		}
+		if got, err := mpreg.Call[int](t.Context(), client.With(mpreg.At("zone=a", "shard=2")), "put"); got != 2 || err != nil {
+			t.Errorf("with a shard: got %d, %v", got, err)
+		}
+		_, err := client.With(mpreg.At("zone=a")).Call(t.Context(), "where")
+		wantRejection(t, "sharded by key, without one", err, mpreg.InvalidRequest)
+		replies := 0
+		for reply, err := range mpreg.CallAll[string](t.Context(), client, "where") {
+			if replies++; err != nil || reply.Value != reply.Node {
+				t.Errorf("CallAll: got %v, %v", reply, err)
+			}
+		}
+		if d := c.Node(0).Server().Describe("where"); replies != 3 || !d[0].Sharded {
+			t.Errorf("%d replies, and the description %+v", replies, d)
+		}
+	})
+}
+
+func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4, func(i int, s *mpreg.Server) error { return s.Register("get", func() {}, fmt.Sprint("shard=", i)) })
+		c.Node(1).Server().Unregister("get")
+		c.Node(2).Kill()
+		testkit.Must(t, c.Node(3).Stop())
+		c.WaitConverged()
+		for loc, lost := range map[string]any{"shard=1": true, "shard=2": true, "shard=3": true, "shard=4": nil, "shrad=2": nil} {
+			_, err := c.Node(0).Client().With(mpreg.At(loc)).Call(t.Context(), "get")
+			if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Code != mpreg.NotFound || e.Details["lost"] != lost {
+				t.Errorf("%s: got %#v, want the detail lost to be %v", loc, e, lost)
+			}
+		}
+	})
+}
+
+// owners returns the name of the owner of each key.
+func owners(t *testing.T, s *mpreg.Server) (names [keys]string) {
+	for key := range keys {
+		list, err := s.Owners(t.Context(), "where", strconv.Itoa(key), 1)
+		testkit.Must(t, err)
+		names[key] = list[0].Name
+	}
+	return names
+}
