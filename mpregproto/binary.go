@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/protoadapt"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
@@ -111,5 +112,5 @@ func (binaryAdapter) Resolve(item []byte) (any, error) {
 	if wrong := new(itemDecoder).message(item, message); wrong != nil {
 		return nil, fmt.Errorf("a message of type %s %s", name, wrong.Reason)
 	}
-	return message, nil
+	return protoadapt.MessageV1Of(message), nil // old generated code has its fields behind a wrapper
 }
