@@ -82,6 +82,20 @@ func TestCrashResetsOnlyItsShards(t *testing.T) {
 	})
 }
 
+func TestSurvivorOfTwoKeepsServing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+		owned := ownedBy(t.Context(), c.Node(1))
+		c.Node(0).Kill()
+		testkit.Pass(30 * time.Second)
+		for i, total := range addToAll(t.Context(), c.Node(1), 1) {
+			if owned[i] && total != 1 {
+				t.Errorf("counter %d is %d, want 1", i, total)
+			}
+		}
+	})
+}
+
 func TestPartitionSplitsCountsUntilItHeals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5)

@@ -55,6 +55,18 @@ func (r *Registry) Vacated() (vacated []wire.OfferKey) {
 	return vacated
 }
 
+// WasAnnounced reports whether an offer that has changed since the last TakeChanges served a function with all of locs then.
+func (r *Registry) WasAnnounced(name string, locs []string) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, t := range r.touched {
+		if t.announced && t.name == name && !slices.ContainsFunc(locs, func(loc string) bool { return !slices.Contains(t.locs, loc) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // touch records that o was added or, if announced is set, removed. r.mu must be held.
 func (r *Registry) touch(o *Offer, announced bool) {
 	if r.touched == nil {

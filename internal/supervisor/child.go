@@ -149,14 +149,11 @@ func (c *child) register(conn *connection, w *worker.Worker) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.connections.register(conn, w)
-	switch c.role {
-	case retired:
+	if c.role == retired {
 		c.succession.Withdraw(w)
 		return
-	case standby:
-		w.SetUnresponsive(true)
-	case active:
 	}
+	w.SetUnresponsive(c.role == standby)
 	c.succession.Add(w)
 	c.registration.record(len(c.offers()))
 	if c.spec.registered != nil {

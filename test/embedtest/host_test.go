@@ -70,6 +70,23 @@ func TestHostStopsWithoutLoss(t *testing.T) {
 	testkit.Must(t, errors.Join((<-call).Err, (<-stopped).Err))
 }
 
+func TestDrainOverHostsHTTP(t *testing.T) {
+	listener, address := testkit.Listen(t)
+	anyone := func(context.Context, *mpreg.Invocation) error { return nil }
+	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount(address), mpreg.WithDrainAuthorizer(anyone))
+	web := &http.Server{Handler: s.HTTP(), ReadHeaderTimeout: time.Minute}
+	go func() { _ = web.Serve(listener) }()
+	s.BeforeDrain(web.Shutdown)
+	stop := nodetest.Run(t, s)
+
+	response, err := http.Post("http://"+listener.Addr().String()+"/call/mpreg.drain", "application/json", strings.NewReader(`["`+s.ID()+`"]`))
+	testkit.Must(t, err)
+	defer response.Body.Close()
+	if err := stop(); err != nil || response.StatusCode >= http.StatusBadRequest {
+		t.Errorf("got %s, and Serve returned %v", response.Status, err)
+	}
+}
+
 func TestBeforeDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, where())
@@ -97,13 +114,15 @@ func TestStuckBeforeDrainCostsNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("sleep", testkit.Pass) })
 		s := c.Node(0).Server()
+		failure := errors.New("disk full")
+		s.BeforeDrain(func(context.Context) error { return failure })
 		s.BeforeDrain(func(context.Context) error {
 			<-t.Context().Done()
 			return nil
 		})
 		call := testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "sleep", 50*time.Second) })
 		synctest.Wait()
-		if err := c.Node(0).Stop(); !errors.Is(err, context.DeadlineExceeded) {
+		if err := c.Node(0).Stop(); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, failure) {
 			t.Errorf("Serve returned %v", err)
 		}
 		testkit.Must(t, (<-call).Err)

@@ -234,6 +234,10 @@ func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, func(i int, s *mpreg.Server) error { return s.Register("get", func() {}, fmt.Sprint("shard=", i)) })
 		c.Node(1).Server().Unregister("get")
+		_, err := c.Node(1).Server().Client().With(mpreg.At("shard=1")).Call(t.Context(), "get")
+		if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Details["lost"] != true {
+			t.Errorf("before the removal is announced: got %#v", e)
+		}
 		c.Node(2).Kill()
 		testkit.Must(t, c.Node(3).Stop())
 		c.WaitConverged()

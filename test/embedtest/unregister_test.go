@@ -87,3 +87,12 @@ func TestNoCallStartsAfterUnregisterAndWait(t *testing.T) {
 		closed.Store(true)
 	}
 }
+
+func TestUnregisterAndWaitReportsShardThatStays(t *testing.T) {
+	s := nodetest.NewServer(t, mpreg.Config{})
+	s.MustRegister("put", func() {}, "shard=1", "shard=2")
+	if err := s.UnregisterAndWait(t.Context(), "put", "shard=1"); err == nil {
+		t.Error("no error, although calls of the shard can still start")
+	}
+	testkit.Must(t, s.UnregisterAndWait(t.Context(), "put", "shard=2", "shard=1"))
+}

@@ -353,6 +353,24 @@ func TestReplaceKeepsKeys(t *testing.T) {
 	}
 }
 
+// TestStandbyGetsNoShardedKey: calls that are queued when the new process registers stay with the old one.
+func TestStandbyGetsNoShardedKey(t *testing.T) {
+	t.Parallel()
+	const offer = `{"fun":"f","sharded":true,"max_concurrent":4}`
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	old := p.next(offer)
+	defer old.Close()
+	for key := range 16 {
+		go p.server.Client().With(mpreg.Key(key), mpreg.Timeout(time.Hour)).Call(t.Context(), "f")
+	}
+	testkit.Eventually(t, "a queue", func() bool { return p.server.Status().InFlight == 16 })
+	p.replace(t.Context())
+	successor := p.next(offer) // fails if a call precedes the response
+	defer successor.Close()
+	successor.NextCall()
+}
+
 // TestConcurrentReplacements: the second waits for the first, and then replaces what was started before it was called.
 func TestConcurrentReplacements(t *testing.T) {
 	t.Parallel()
