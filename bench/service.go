@@ -31,6 +31,9 @@ type service interface {
 	echoFeed(ctx context.Context, f feed) (int, error)
 }
 
+// nestedOperation is an echo of nested protobuf messages, which only stubs have.
+const nestedOperation = "nested"
+
 // dialService connects to the server at an address.
 type dialService func(ctx context.Context, address string) (service, error)
 
@@ -43,6 +46,9 @@ func serviceContender(name string, dial dialService, servers ...server) contende
 		}
 		idle := &idleConnections{dial: func(ctx context.Context) (service, error) { return dial(ctx, address) }}
 		c := echoing(closers{s, idle}, s.echo)
+		if stub, ok := s.(networkStub); ok {
+			c.operations[nestedOperation] = stub.echoOrders
+		}
 		c.experiments = serviceExperiments(s)
 		c.experiments[idleExperiment] = idle.open
 		return c, nil

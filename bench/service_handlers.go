@@ -20,6 +20,10 @@ func (networkServer) Echo(_ context.Context, m *echopb.Message) (*echopb.Message
 	return m, nil
 }
 
+func (networkServer) EchoOrder(_ context.Context, o *echopb.Order) (*echopb.Order, error) {
+	return o, nil
+}
+
 func (networkServer) Fetch(_ context.Context, m *echopb.Message) (*echopb.Message, error) {
 	return &echopb.Message{Data: largeValue(int(m.GetN()))}, nil
 }

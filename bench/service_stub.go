@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/mpreg/mpreg/bench/echopb"
 )
@@ -31,6 +32,19 @@ func connectStub(ctx context.Context, conn grpc.ClientConnInterface, connection 
 func (c networkStub) echo(ctx context.Context, m Message) (Message, error) {
 	response, err := c.stub.Echo(ctx, toProto(m))
 	return fromProto(response), err
+}
+
+// echoOrders returns an operation that echoes nested messages of about size bytes.
+func (c networkStub) echoOrders(size int) operation {
+	order := echopb.NewOrder()
+	for proto.Size(order) < size {
+		order.Lines = append(order.Lines, order.GetLines()[0])
+	}
+	return numbered(func(ctx context.Context, n int64) (int64, error) {
+		order.N = n
+		response, err := c.stub.EchoOrder(ctx, order)
+		return response.GetN(), err
+	})
 }
 
 func (c networkStub) fetch(ctx context.Context, size int) ([]byte, error) {

@@ -16,6 +16,7 @@ var (
 	grpcStubs    = serviceContender("grpc-go", grpcOptions{}.dial, grpcOptions{}.serve)
 	mpregStubs   = serviceContender("mpreg stubs", dialMpregStub, handlerNode)
 	gatewayStubs = serviceContender("mpreg gateway", grpcOptions{}.dial, handlerNode, serveGateway)
+	proxyStubs   = serviceContender("grpc-go proxy", grpcOptions{}.dial, grpcOptions{}.serve, grpcOptions{}.serveProxy)
 )
 
 var stubsSection = versus("stubs",
@@ -24,13 +25,18 @@ var stubsSection = versus("stubs",
 		unaryCalls("unary, 64 callers", mpregStubs, manyCallers),
 		unaryCalls("unary, 1 caller", mpregStubs, 1),
 		stubStream("server stream", mpregStubs, downloadExperiment, smallItem),
+		stubStream("server stream of one message", mpregStubs, downloadExperiment, smallItem).with(func(t *task) { t.Items = 1 }),
 		stubStream("client stream", mpregStubs, uploadExperiment, smallItem),
 		stubStream("bidirectional stream", mpregStubs, duplexExperiment, smallItem),
 		stubStream("bidirectional, ping-pong", mpregStubs, pingPongExperiment, smallItem),
 		stubStream("server stream, 32 KiB", mpregStubs, downloadExperiment, bulkItem),
 		stubStream("client stream, 32 KiB", mpregStubs, uploadExperiment, bulkItem),
-		unaryCalls("gateway, unary, 64 callers", gatewayStubs, manyCallers),
-		stubStream("gateway, server stream", gatewayStubs, downloadExperiment, smallItem),
+		unaryCalls("gateway, unary, 64 callers", gatewayStubs, manyCallers).against(proxyStubs),
+		unaryCalls("gateway, 14 kB, nested", gatewayStubs, manyCallers).against(proxyStubs).with(func(t *task) {
+			t.Operation = nestedOperation
+			t.Size = 14_000
+		}),
+		stubStream("gateway, server stream", gatewayStubs, downloadExperiment, smallItem).against(proxyStubs),
 	})
 
 func unaryCalls(name string, subject contender, callers int) matchup {

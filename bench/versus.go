@@ -14,6 +14,23 @@ type matchup struct {
 	figures     []figure // each has a line of the table
 }
 
+// against returns m with another reference.
+func (m matchup) against(reference contender) matchup {
+	m.grpc = reference
+	return m
+}
+
+// with returns m with a changed task.
+func (m matchup) with(change func(*task)) matchup {
+	usual := m.task
+	m.task = func(s settings) task {
+		t := usual(s)
+		change(&t)
+		return t
+	}
+	return m
+}
+
 // figure is a quantity that is read from a sample.
 type figure struct {
 	name string

@@ -416,9 +416,6 @@ func TestInvalidRegistrations(t *testing.T) {
 	for want, register := range map[string]func(){
 		"already registered": func() { pb.RegisterTestServiceServer(r, service{}) },
 		"does not implement": func() { r.RegisterService(&pb.TestService_ServiceDesc, 7) },
-		"no descriptor": func() {
-			r.RegisterService(&grpc.ServiceDesc{ServiceName: "a.B", Methods: []grpc.MethodDesc{{MethodName: "C"}}}, nil)
-		},
 	} {
 		func() {
 			defer func() {

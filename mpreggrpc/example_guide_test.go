@@ -84,10 +84,8 @@ func Example_firstService() {
 	})
 
 	check(server.Ready(ctx))
-	client := mpreg.NewClient(server.URL())
-	defer client.Close()
 	user, request := "ann", &shoppb.QuoteRequest{Product: "tea"}
-	shop := shoppb.NewShopClient(mpreggrpc.Conn{Client: client})
+	shop := shoppb.NewShopClient(mpreggrpc.Conn{Client: server.Client()})
 	price, err := shop.Quote(ctx, request, mpreggrpc.With(mpreg.Key(user)))
 	fmt.Println(price.GetCents(), err)
 	// Output:

@@ -11,13 +11,12 @@ import (
 
 // A method is what a .proto file says about an RPC.
 type method struct {
-	path          string // "/package.Service/Method"
-	request       protoreflect.MessageType
+	path          string                   // "/package.Service/Method"
+	request       protoreflect.MessageType // nil unless its generated code is linked, as is response
 	response      protoreflect.MessageType
 	clientStreams bool
 	serverStreams bool
 	idempotent    bool
-	unknown       bool // nothing declares it, so the other fields are guesses
 }
 
 // functionName returns the name of the function for a method's path.

@@ -3,8 +3,6 @@ package mpreggrpc
 import (
 	"sync"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 )
@@ -40,7 +38,7 @@ func (q *queue) push(v mpreg.Value) bool {
 }
 
 // pushMessage is like push, but encodes m into the queue's own memory.
-func (q *queue) pushMessage(m proto.Message) (ok bool, err error) {
+func (q *queue) pushMessage(m any) (ok bool, err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.awaitRoom() {
@@ -126,7 +124,7 @@ func (b *batch) addBorrowed(v mpreg.Value) {
 	b.add(v)
 }
 
-func (b *batch) addMessage(m proto.Message) (err error) {
+func (b *batch) addMessage(m any) (err error) {
 	var v mpreg.Value
 	if b.data, v, err = appendMessage(b.data, m); err == nil {
 		b.add(v)

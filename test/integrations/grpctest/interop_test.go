@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpreggrpc"
+	"github.com/mpreg/mpreg/test/integrations/grpctest/testdata/failure"
 )
 
 // An interopCase is a case of grpc-go's interoperability client.
@@ -124,6 +125,9 @@ func testCases(t *testing.T, conn grpc.ClientConnInterface) {
 	testkit.Eventually(t, "the service responds", func() bool { return interopCases["empty_unary"].run(t, conn) == nil })
 	for name, c := range interopCases {
 		t.Run(name, func(t *testing.T) { testkit.Must(t, c.run(t, conn)) })
+	}
+	for range 2 { // a gateway changes its format after the first call
+		testkit.Must(t, failure.Check(patient(t), conn))
 	}
 }
 

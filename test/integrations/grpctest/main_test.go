@@ -14,13 +14,13 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/grpclog"
-	"google.golang.org/grpc/interop"
 	pb "google.golang.org/grpc/interop/grpc_testing"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpreggrpc"
+	"github.com/mpreg/mpreg/test/integrations/grpctest/testdata/failure"
 )
 
 func TestMain(m *testing.M) {
@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 func newRelay(t *testing.T) *mpreg.Server {
 	t.Helper()
 	provider := nodetest.NewServer(t, mpreg.Config{Name: "provider"})
-	pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: provider}, interop.NewTestServer())
+	pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: provider}, failure.NewServer())
 	nodetest.Run(t, provider)
 	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}})
 	nodetest.Acquainted(t, provider, relay)

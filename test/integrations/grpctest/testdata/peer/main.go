@@ -1,6 +1,6 @@
 // Peer is a user's program, which release_test.go compiles against each release. Its arguments are its role:
 //
-//	service       runs the service of the interoperability cases, and prints its node's URL
+//	service [URL] runs the service of the interoperability cases, and prints its node's URL
 //	gateway URL   joins the node at URL, and prints the address of its gateway
 //	stubs URL     runs the interoperability cases through the node at URL, and exits with 1 if one fails
 //
@@ -21,13 +21,14 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpreggrpc"
+	"github.com/mpreg/mpreg/test/integrations/grpctest/testdata/failure"
 )
 
 func main() {
 	switch os.Args[1] {
 	case "service":
-		node := newNode(mpreg.Config{Name: "released"})
-		pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: node}, interop.NewTestServer())
+		node := newNode(mpreg.Config{Name: "released", Peers: os.Args[2:]})
+		pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: node}, failure.NewServer())
 		serve(node)
 		fmt.Println(node.URL())
 	case "gateway":
@@ -65,6 +66,7 @@ func runCases(conn grpc.ClientConnInterface) {
 		do(context.Background(), pb.NewTestServiceClient(conn))
 	}
 	interop.DoUnimplementedService(context.Background(), pb.NewUnimplementedServiceClient(conn))
+	must(failure.Check(context.Background(), conn))
 	fmt.Println("passed")
 }
 

@@ -1,0 +1,94 @@
+package mpreggrpc
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/mpreg/mpreg"
+)
+
+// healthService is the one service that unrelated programs register under the same name. Routing takes them for replicas, so
+// the node that gets a call finds the one that is meant.
+const healthService = "grpc.health.v1.Health"
+
+// routeHealth wraps the handler of a method of healthService.
+func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStream) error {
+	return func(s *serverStream) error {
+		info := mpreg.InfoFromContext(s.ctx)
+		service := ""
+		if request, ok := s.request.(interface{ GetService() string }); ok {
+			service = request.GetService()
+		}
+		switch {
+		case info.Pinned:
+		case service != "":
+			return relayHealth(r.server(), s, service, handle)
+		case !overlap(info.Locs, r.Locs) && sharesHealth(r.server().Members()):
+			return status.Error(codes.FailedPrecondition,
+				"mpreggrpc: several services have registered "+healthService+"; name one in the request, or a node or a loc in the call")
+		}
+		return handle(s)
+	}
+}
+
+// relayHealth passes a call on if another node has the service, or knows its name.
+func relayHealth(server *mpreg.Server, s *serverStream, service string, handle func(*serverStream) error) error {
+	md, _ := metadata.FromIncomingContext(s.ctx)
+	opts, err := appendMetadata([]mpreg.CallOption{useBinary}, md, "")
+	if err != nil {
+		return err
+	}
+	client := mpreg.FromContext(s.ctx).With(opts...)
+	node := ""
+	for _, m := range server.Members() { // this node comes first
+		if services := servicesOf(m); slices.Contains(services, service) && slices.Contains(services, healthService) {
+			node = m.ID
+			break
+		}
+	}
+	if node == "" && sharesHealth(server.Members()) { // it may be a name such as "readiness"
+		for reply, err := range client.CallAll(s.ctx, healthService+"/Check", s.request) {
+			if err == nil && node != server.ID() {
+				node = reply.NodeID
+			}
+		}
+	}
+	if node == "" || node == server.ID() {
+		return handle(s)
+	}
+	call := clientCall{path: s.method.path, client: client.With(mpreg.OnNode(node))}
+	return toStatus(call.receive(s.ctx, s.request, nil, func(v mpreg.Value) error {
+		response := new(rawMessage)
+		if err := decodeResponse(v, response); err != nil {
+			return err
+		}
+		return s.SendMsg(response)
+	}))
+}
+
+// sharesHealth reports whether another member has healthService, and no other service in common with the first.
+func sharesHealth(members []mpreg.Member) bool {
+	own := slices.DeleteFunc(servicesOf(members[0]), func(service string) bool { return service == healthService })
+	return slices.ContainsFunc(members[1:], func(m mpreg.Member) bool {
+		services := servicesOf(m)
+		return slices.Contains(services, healthService) && !overlap(own, services) && len(own)+len(services) > 1
+	})
+}
+
+// servicesOf returns the gRPC services of a member.
+func servicesOf(m mpreg.Member) (services []string) {
+	for _, f := range m.Functions {
+		if service, _, ok := strings.Cut(f.Name, "/"); ok && !slices.Contains(services, service) {
+			services = append(services, service)
+		}
+	}
+	return services
+}
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(s string) bool { return slices.Contains(b, s) })
+}
