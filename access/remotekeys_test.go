@@ -12,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
@@ -150,6 +152,19 @@ func TestKeyPublishedDuringFetch(t *testing.T) {
 		go c.expect(c.token("a"), "valid", time.Second)
 		c.expect(c.token("b"), "valid", minFetchInterval)
 		c.expectFetches(2)
+	})
+}
+
+func TestVerifiedTokenStillExpires(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		token := signJWT(t, "EdDSA", signingKey("a"), "a", c.issuer, map[string]any{"exp": time.Now().Add(time.Second).Unix()})
+		c.expect(token, "valid", 0)
+		c.policy().jwt.parser = jwt.NewParser(jwt.WithValidMethods([]string{"none"})) // a second verification would fail
+		testkit.Pass(clockSkew)
+		c.expect(token, "valid", 0)
+		c.expect(token[:len(token)-4]+"AAAA", "invalid", maxWait)
+		testkit.Pass(time.Second)
+		c.expect(token, "invalid", 0)
 	})
 }
 
