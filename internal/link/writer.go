@@ -41,7 +41,7 @@ func (w *writer) init(e *endpoint, r *reader) {
 	w.queue.framed = e.framed
 	w.queue.out = output{masked: !e.conn.in.masked, records: e.cfg.Compression}
 	w.queue.backlog.meter = e.cfg.Meter
-	w.keepalive = keepalive{interval: e.cfg.PingInterval, timeout: e.cfg.PingTimeout}
+	w.keepalive = newKeepalive(&e.cfg, e.conn.in.masked)
 }
 
 // finish waits until the link has ended and its flushers have exited.
