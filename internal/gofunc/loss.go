@@ -38,7 +38,7 @@ func mayHaveEmptyObject(v codec.Value) bool {
 	if wire.IsCBORBased(v.Codec()) {
 		return bytes.IndexByte(v.Bytes(), emptyMap) >= 0
 	}
-	return wire.IsBuiltin(v.Codec()) && bytes.Contains(v.Bytes(), []byte("{}"))
+	return bytes.Contains(jsonText(v), []byte("{}"))
 }
 
 // lossError reports a struct that would arrive empty.

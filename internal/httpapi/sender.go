@@ -56,6 +56,9 @@ func (s *Sender) Do(ctx context.Context, request *wire.Request, results codec.Co
 	defer leave()
 	origin := s.origin(quota)
 	limit := h.node.Config.MaxMessageBytes
+	if _, growth := request.Packing(); growth > 0 && int64(sizeOf(request))+growth > limit {
+		request = request.Unpacked()
+	}
 	request.Size = sizeOf(request)
 	if int64(request.Size) > limit {
 		e := rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo, "request exceeds the limit of %d bytes", limit)

@@ -18,6 +18,8 @@ func TestInlinable(t *testing.T) {
 		{"fast, on a busy machine", 3 * time.Microsecond, 100, true, true},
 		{"not as fast", 15 * time.Microsecond, 0, true, false},
 		{"sometimes slow", 3 * time.Microsecond, 20, false, false},
+		{"waits after a cache miss", 3 * time.Microsecond, 50, false, false},
+		{"waits rarely", 3 * time.Microsecond, 1000, true, true},
 		{"slow", 50 * time.Microsecond, 0, false, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {

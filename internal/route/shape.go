@@ -233,6 +233,9 @@ func kindOfValue(v codec.Value) uint8 {
 	case *wire.Input:
 		return kindInput
 	}
+	if wire.IsPacked(v) {
+		return kindOfJSON(data)
+	}
 	if name, ok := cborext.MessageName(data); ok && !bytes.HasPrefix(name, []byte("google.protobuf.")) {
 		return kindObject // only well-known types have other forms
 	}

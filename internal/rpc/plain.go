@@ -23,7 +23,19 @@ func (p *Peer) encodeRequest(f *wire.Frame, id uint64, r *wire.Request) (err err
 			return err
 		}
 	}
-	return f.Request(id, r)
+	packs, growth := r.Packing()
+	if !packs {
+		return f.Request(id, r)
+	}
+	if p.packs && f.Request(id, r) == nil && fits(f, growth, p.remoteHello.Limits.MessageBytes) {
+		return nil
+	}
+	return f.Request(id, r.Unpacked())
+}
+
+// fits reports whether a frame would surely be within a limit if it were not packed. If not, only JSON can tell.
+func fits(f *wire.Frame, growth, limit int64) bool {
+	return limit <= 0 || int64(f.Size())+growth <= limit
 }
 
 // checkCoordinator rejects a call graph in the binary protobuf codec if the peer would have to look into its results,
@@ -53,7 +65,13 @@ func (p *Peer) EncodeResponse(f *wire.Frame, id uint64, r *wire.Response, limit 
 			return err
 		}
 	}
-	return f.Response(id, r, limit)
+	if len(r.Results) != 1 || !wire.IsPacked(r.Results[0].Value) {
+		return f.Response(id, r, limit)
+	}
+	if p.packs && f.Response(id, r, limit) == nil && fits(f, wire.Growth(r.Results[0].Value), limit) {
+		return nil
+	}
+	return f.Response(id, r.MapValues(wire.Unpack), limit)
 }
 
 // Readable returns a stream item in a form that the peer can decode.

@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
+	"github.com/mpreg/mpreg/internal/wire/packed"
 )
 
 // The first byte of an encoded value identifies its codec.
@@ -54,9 +55,9 @@ func (f *Frame) value(v codec.Value) error {
 		f.buf = append(f.buf, valueJSON)
 	case "cbor":
 		f.buf = append(f.buf, valueCBOR)
-	case cborext.BinaryName:
-		f.buf = append(f.buf, valueNamed, byte(len(cborext.BinaryName)))
-		f.buf = append(f.buf, cborext.BinaryName...)
+	case cborext.BinaryName, packed.Name:
+		f.buf = append(f.buf, valueNamed, byte(len(name)))
+		f.buf = append(f.buf, name...)
 	default:
 		if LeaseOf(v) != nil {
 			return errLease
@@ -143,6 +144,8 @@ func (d *frameReader) codec(field string) codec.Codec {
 		return codec.JSON{}
 	case "cbor":
 		return codec.CBOR{}
+	case packed.Name:
+		return Packed
 	case cborext.BinaryName: // saves an allocation
 		return d.lookUp(cborext.BinaryName)
 	}

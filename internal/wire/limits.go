@@ -104,7 +104,11 @@ func tooManyCommas(data []byte, maxDepth, limit int) bool {
 func CheckResultSize(limit int64, results ...Result) error {
 	size := int64(0)
 	for i := range results {
-		size += int64(len(results[i].Value.Bytes()))
+		v := results[i].Value
+		if size+int64(len(v.Bytes()))+Growth(v) > limit {
+			v = Unpack(v)
+		}
+		size += int64(len(v.Bytes()))
 	}
 	if size > limit {
 		return responseTooLarge(limit).WithExecuted(rpcerr.ExecutedYes)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"sync"
 	"testing"
@@ -73,6 +74,37 @@ func TestInFlightPerLink(t *testing.T) {
 	fine(t, s.Client())
 	leave()
 	fine(t, full)
+}
+
+func TestOpenStreamsLeaveRoomForCalls(t *testing.T) {
+	s := nodetest.Serve(t, mpreg.Config{MaxInFlightPerLink: 3})
+	s.MustRegister("watch", func(ctx context.Context) iter.Seq2[int, error] {
+		return func(yield func(int, error) bool) {
+			yield(1, nil)
+			<-ctx.Done()
+		}
+	})
+	c := nodetest.Connect(t, s.URL())
+	open := func() (stop func(), err error) {
+		next, stop := iter.Pull2(c.Stream(t.Context(), "watch"))
+		t.Cleanup(stop)
+		_, err, _ = next()
+		return stop, err
+	}
+	stop, _ := open()
+	for i := 1; i < 6; i++ {
+		if _, err := open(); errors.Is(err, mpreg.ResourceExhausted) != (i >= 3) {
+			t.Errorf("stream %d: %v", i, err)
+		}
+	}
+	leave := occupy(t, s, c, 3)
+	refusedFor(t, c, "in_flight_per_link", 3)
+	leave()
+	stop()
+	testkit.Eventually(t, "room for another stream", func() bool {
+		_, err := open()
+		return err == nil
+	})
 }
 
 // TestInFlightPerNode checks that a node with too many calls refuses further calls of all

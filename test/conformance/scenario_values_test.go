@@ -26,6 +26,8 @@ func byteValues(c *cell) {
 		c.requireBinaryValues()
 	}
 	c.wantResult(c.do(call("reverse", []byte{0, 'a', 0xfe, 0xff})), []byte{0xff, 0xfe, 'a', 0})
+	long := bytes.Repeat([]byte{1, 0xff, 1}, 1000) // which Go packs
+	c.wantResult(c.do(call("reverse", long)), long)
 }
 
 func wholeFloat(c *cell) {

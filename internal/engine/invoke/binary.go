@@ -21,8 +21,10 @@ func (c *Call) checkCodec() error {
 	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(cborext.BinaryName))
 }
 
-// convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR.
+// convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR, and packed ones
+// with JSON.
 func convertForWorker(inv *hook.Invocation) error {
+	inv.Args = wire.UnpackAll(inv.Args)
 	if slices.ContainsFunc(inv.Args, wire.IsForGoOnly) {
 		inv.Args = slices.Clone(inv.Args)
 	}

@@ -41,6 +41,10 @@ func main() {
 		err = serveService(ctx, args[0])
 	case "traffic": // URLS-OF-EACH-SERVICE...
 		err = traffic(ctx, args)
+	case "slices-node": // KIND
+		err = serveSlices(ctx, args[0])
+	case "slices": // URL
+		err = printSlices(ctx, args[0])
 	case "config":
 		err = printConfig()
 	case "encodings":

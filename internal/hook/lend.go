@@ -1,0 +1,11 @@
+package hook
+
+import (
+	"context"
+
+	"github.com/mpreg/mpreg/codec"
+)
+
+// LendResult is like the method Call of client, an *mpreg.Client, but passes the result to use. That must keep none of its
+// memory, which is then reused. Package mpreg sets it for mpreggrpc, whose result types are known only at run time.
+var LendResult func(ctx context.Context, client any, function string, arg any, use func(codec.Value)) error
