@@ -122,5 +122,14 @@ func TestHealthServicesDoNotRespondForEachOther(t *testing.T) {
 		if got, err := stub.Check(ctx, nil, mpreggrpc.With(mpreg.OnNode(c.Node(2).Server().Name()))); got.GetStatus() != down {
 			t.Errorf("a named node: got %v, %v", got, err)
 		}
+		for range 20 { // on both nodes
+			_, _ = stub.Check(ctx, nil)
+		}
+		c.Node(2).Kill()
+		c.WaitConverged()
+		_, err := stub.Check(ctx, &healthpb.HealthCheckRequest{Service: "grpc.testing.ReconnectService"})
+		wantCode(t, err, codes.Unavailable)
+		_, err = stub.Check(ctx, nil)
+		wantCode(t, err, codes.FailedPrecondition)
 	})
 }

@@ -3,6 +3,7 @@ package mpreggrpc
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
@@ -17,6 +18,12 @@ const healthService = "grpc.health.v1.Health"
 
 // routeHealth wraps the handler of a method of healthService.
 func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStream) error {
+	var wasShared atomic.Bool
+	isShared := func() bool { // an outage of the other service must not make this one respond for it
+		shared := sharesHealth(r.server().Members()) || wasShared.Load() && isDown(r.server(), "")
+		wasShared.Store(shared)
+		return shared
+	}
 	return func(s *serverStream) error {
 		info := mpreg.InfoFromContext(s.ctx)
 		service := ""
@@ -27,9 +34,9 @@ func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStr
 		case info.Pinned:
 		case service != "":
 			return relayHealth(r.server(), s, service, handle)
-		case !overlap(info.Locs, r.Locs) && sharesHealth(r.server().Members()):
+		case !overlap(info.Locs, r.Locs) && isShared():
 			return status.Error(codes.FailedPrecondition,
-				"mpreggrpc: several services have registered "+healthService+"; name one in the request, or a node or a loc in the call")
+				"mpreggrpc: several services have registered "+healthService+"; name one in the request, or a loc or a node in the call")
 		}
 		return handle(s)
 	}
@@ -50,6 +57,9 @@ func relayHealth(server *mpreg.Server, s *serverStream, service string, handle f
 			break
 		}
 	}
+	if node == "" && isDown(server, service+"/") {
+		return status.Errorf(codes.Unavailable, "mpreggrpc: service %s is down", service)
+	}
 	if node == "" && sharesHealth(server.Members()) { // it may be a name such as "readiness"
 		for reply, err := range client.CallAll(s.ctx, healthService+"/Check", s.request) {
 			if err == nil && node != server.ID() {
@@ -68,6 +78,13 @@ func relayHealth(server *mpreg.Server, s *serverStream, service string, handle f
 		}
 		return s.SendMsg(response)
 	}))
+}
+
+// isDown reports whether a method whose name starts with prefix has lost its last provider.
+func isDown(server *mpreg.Server, prefix string) bool {
+	return slices.ContainsFunc(server.Activity(), func(a mpreg.Activity) bool {
+		return a.Lost != "" && strings.HasPrefix(a.Name, prefix) && strings.Contains(a.Name, "/")
+	})
 }
 
 // sharesHealth reports whether another member has healthService, and no other service in common with the first.
