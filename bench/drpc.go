@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 
@@ -68,4 +69,12 @@ func (drpcEncoding) Unmarshal(data []byte, v drpc.Message) error {
 		return err
 	}
 	return m.ParseWire(data)
+}
+
+func asPayload(v any) (echopb.Payload, error) {
+	m, ok := v.(echopb.Payload)
+	if !ok {
+		return nil, fmt.Errorf("%T is not an echopb.Payload", v)
+	}
+	return m, nil
 }

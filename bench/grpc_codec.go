@@ -1,8 +1,8 @@
 package main
 
 import (
-	"fmt"
-
+	"google.golang.org/grpc/encoding"
+	"google.golang.org/grpc/encoding/proto"
 	"google.golang.org/grpc/mem"
 
 	"github.com/mpreg/mpreg/bench/echopb"
@@ -16,28 +16,20 @@ func (messageCodec) Name() string { return "proto" }
 
 // Marshal implements encoding.CodecV2.
 func (messageCodec) Marshal(v any) (mem.BufferSlice, error) {
-	m, err := asPayload(v)
-	if err != nil {
-		return nil, err
+	m, ok := v.(echopb.Payload)
+	if !ok {
+		return encoding.GetCodecV2(proto.Name).Marshal(v)
 	}
 	return mem.BufferSlice{mem.SliceBuffer(echopb.Marshal(m))}, nil
 }
 
 // Unmarshal implements encoding.CodecV2.
 func (messageCodec) Unmarshal(data mem.BufferSlice, v any) error {
-	m, err := asPayload(v)
-	if err != nil {
-		return err
+	m, ok := v.(echopb.Payload)
+	if !ok {
+		return encoding.GetCodecV2(proto.Name).Unmarshal(data, v)
 	}
 	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer buffer.Free()
 	return m.ParseWire(buffer.ReadOnlyData())
-}
-
-func asPayload(v any) (echopb.Payload, error) {
-	m, ok := v.(echopb.Payload)
-	if !ok {
-		return nil, fmt.Errorf("%T is not an echopb.Payload", v)
-	}
-	return m, nil
 }

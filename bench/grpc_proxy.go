@@ -16,7 +16,8 @@ import (
 
 // serveProxy starts the least that does a gateway's job with grpc-go: it relays bytes and metadata to the first server.
 func (o grpcOptions) serveProxy(ctx context.Context, before []string) (string, io.Closer, error) {
-	backend, err := grpcOptions{client: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.ForceCodecV2(rawCodec{}))}}.newClient(before[0])
+	o.client = append(slices.Clip(o.client), grpc.WithDefaultCallOptions(grpc.ForceCodecV2(rawCodec{})))
+	backend, err := o.newClient(before[0])
 	if err != nil {
 		return "", nil, err
 	}

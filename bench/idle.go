@@ -6,19 +6,27 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/keepalive"
 )
 
 // idleEcho is the size of the call that each connection makes before it falls idle.
 const idleEcho = 20_000
 
 // idleSpans is how long the connections are idle before memory is measured.
-const idleSpans = 25
+const idleSpans = 150
 
-var idleContenders = []contender{mpregCBORService, grpcDefaultService}
+// grpcPinging has mpreg's default keepalive.
+var grpcPinging = serviceContender("grpc-go", grpcDefaults.dial, grpcOptions{
+	server: []grpc.ServerOption{grpc.KeepaliveParams(keepalive.ServerParameters{Time: 15 * time.Second, Timeout: 10 * time.Second})},
+}.serve)
+
+var idleContenders = []contender{mpregCBORService, grpcPinging}
 
 var idleSection = section{
 	name:       "idle",
-	rows:       []string{mpregCBORService.name, grpcDefaultService.name},
+	rows:       []string{mpregCBORService.name, grpcPinging.name},
 	contenders: idleContenders,
 	requires:   canMeasureMemory,
 	run:        runIdle,
@@ -37,7 +45,7 @@ func runIdle(ctx context.Context, s settings, rows []string) ([]table, error) {
 	t := table{
 		title: fmt.Sprintf("A server with %s connections, each of which has echoed 20 kB and then been idle for %v:",
 			number(float64(s.connections)), pause),
-		columns: []string{"idle", "resident memory per connection, kB", "vs " + grpcDefaultService.name, "CPU, ms per second"},
+		columns: []string{"idle", "resident memory per connection, kB", "vs " + grpcPinging.name, "CPU, ms per second"},
 	}
 	measured := map[string]series{}
 	for _, c := range idleContenders {
@@ -54,7 +62,7 @@ func runIdle(ctx context.Context, s settings, rows []string) ([]table, error) {
 	load := func(x sample) float64 { return micros(x.Server.CPU) / 1000 / x.Elapsed.Seconds() }
 	for _, row := range rows {
 		own := measured[row]
-		t.add(row, number(own.median(memory)), own.to(measured[grpcDefaultService.name], memory), number(own.median(load)))
+		t.add(row, number(own.median(memory)), own.to(measured[grpcPinging.name], memory), number(own.median(load)))
 	}
 	return []table{t}, nil
 }

@@ -2,11 +2,15 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/bench/echopb"
@@ -59,10 +63,16 @@ func (c mpregLimited) wait(ctx context.Context, d time.Duration) error {
 
 const limitedServiceName = "mpreg.bench.Limited"
 
-// limitedGRPC starts a server whose handler waits for a semaphore until its deadline.
+// limitedGRPC starts a server whose handler waits for a semaphore. Its queue has one call for each slot, which is the most
+// that lets all of them meet their deadline.
 func limitedGRPC(ctx context.Context, _ []string) (string, io.Closer, error) {
 	slots := make(chan struct{}, limitedSlots)
+	admitted := semaphore.NewWeighted(2 * limitedSlots)
 	return serveWait(ctx, func(ctx context.Context, d time.Duration) error {
+		if !admitted.TryAcquire(1) {
+			return status.Error(codes.ResourceExhausted, "the queue is full")
+		}
+		defer admitted.Release(1)
 		select {
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
@@ -121,5 +131,9 @@ func dialGRPCLimited(ctx context.Context, address string) (limitedService, error
 }
 
 func (c grpcLimited) wait(ctx context.Context, d time.Duration) error {
-	return c.Invoke(ctx, "/"+limitedServiceName+"/"+limitedFunction, &echopb.Message{N: int64(d)}, new(echopb.Message))
+	err := c.Invoke(ctx, "/"+limitedServiceName+"/"+limitedFunction, &echopb.Message{N: int64(d)}, new(echopb.Message))
+	if status.Code(err) == codes.ResourceExhausted {
+		return fmt.Errorf("%w: %w", mpreg.ResourceExhausted, err) // as the experiments expect
+	}
+	return err
 }

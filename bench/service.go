@@ -11,6 +11,10 @@ type service interface {
 	io.Closer
 
 	echo(ctx context.Context, m Message) (Message, error)
+	echoFloats(ctx context.Context, values []float32) ([]float32, error)
+
+	// lookUp is an echo that calls awaitMiss.
+	lookUp(ctx context.Context, m Message) (Message, error)
 
 	// fetch returns largeValue(size).
 	fetch(ctx context.Context, size int) ([]byte, error)
@@ -45,7 +49,7 @@ func serviceContender(name string, dial dialService, servers ...server) contende
 			return client{}, err
 		}
 		idle := &idleConnections{dial: func(ctx context.Context) (service, error) { return dial(ctx, address) }}
-		c := echoing(closers{s, idle}, s.echo)
+		c := client{Closer: closers{s, idle}, operations: serviceOperations(s)}
 		if stub, ok := s.(networkStub); ok {
 			c.operations[nestedOperation] = stub.echoOrders
 		}

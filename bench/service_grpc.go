@@ -75,6 +75,6 @@ func (o grpcOptions) dial(ctx context.Context, address string) (service, error) 
 
 // newClient returns a connection that is established by its first call.
 func (o grpcOptions) newClient(address string) (*grpc.ClientConn, error) {
-	opts := append(slices.Clip(o.client), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	opts := append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, o.client...)
 	return grpc.NewClient("passthrough:///"+address, opts...)
 }

@@ -24,6 +24,15 @@ func (networkServer) EchoOrder(_ context.Context, o *echopb.Order) (*echopb.Orde
 	return o, nil
 }
 
+func (networkServer) EchoVector(_ context.Context, v *echopb.Vector) (*echopb.Vector, error) {
+	return v, nil
+}
+
+func (networkServer) LookUp(_ context.Context, m *echopb.Message) (*echopb.Message, error) {
+	awaitMiss(int(m.GetN()))
+	return m, nil
+}
+
 func (networkServer) Fetch(_ context.Context, m *echopb.Message) (*echopb.Message, error) {
 	return &echopb.Message{Data: largeValue(int(m.GetN()))}, nil
 }

@@ -16,13 +16,21 @@ var (
 	mpregTwoNodes    = serviceContender("mpreg, two nodes", dialMpreg(cbor), serviceNode, lengthNode)
 )
 
-var serviceNode = mpregNode(mpreg.Config{}, nil, registerEcho, func(s *mpreg.Server) error {
+var serviceNode = mpregNode(mpreg.Config{}, nil, registerService)
+
+func registerService(s *mpreg.Server) error {
 	return errors.Join(
+		registerEcho(s),
+		s.Register("vector", func(v vector) vector { return v }),
+		s.Register("lookUp", func(m Message) Message {
+			awaitMiss(m.N)
+			return m
+		}),
 		s.Register("fetch", largeValue),
 		s.Register("download", feed.items),
 		s.Register("upload", countItems),
 		s.Register("echoStream", func(items iter.Seq2[Message, error]) iter.Seq2[Message, error] { return items }))
-})
+}
 
 var lengthNode = mpregNode(mpreg.Config{}, nil, func(s *mpreg.Server) error {
 	return s.Register("length", func(data []byte) int { return len(data) })
@@ -47,6 +55,15 @@ func dialMpreg(opts ...mpreg.ClientOption) dialService {
 
 func (s mpregService) echo(ctx context.Context, m Message) (Message, error) {
 	return mpreg.Call[Message](ctx, s.Client, echoFunction, m)
+}
+
+func (s mpregService) echoFloats(ctx context.Context, values []float32) ([]float32, error) {
+	response, err := mpreg.Call[vector](ctx, s.Client, "vector", vector{values})
+	return response.Values, err
+}
+
+func (s mpregService) lookUp(ctx context.Context, m Message) (Message, error) {
+	return mpreg.Call[Message](ctx, s.Client, "lookUp", m)
 }
 
 func (s mpregService) fetch(ctx context.Context, size int) ([]byte, error) {

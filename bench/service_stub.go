@@ -34,6 +34,16 @@ func (c networkStub) echo(ctx context.Context, m Message) (Message, error) {
 	return fromProto(response), err
 }
 
+func (c networkStub) echoFloats(ctx context.Context, values []float32) ([]float32, error) {
+	response, err := c.stub.EchoVector(ctx, &echopb.Vector{Values: values})
+	return response.GetValues(), err
+}
+
+func (c networkStub) lookUp(ctx context.Context, m Message) (Message, error) {
+	response, err := c.stub.LookUp(ctx, toProto(m))
+	return fromProto(response), err
+}
+
 // echoOrders returns an operation that echoes nested messages of about size bytes.
 func (c networkStub) echoOrders(size int) operation {
 	order := echopb.NewOrder()

@@ -16,13 +16,17 @@ var (
 	grpcStubs    = serviceContender("grpc-go", grpcOptions{}.dial, grpcOptions{}.serve)
 	mpregStubs   = serviceContender("mpreg stubs", dialMpregStub, handlerNode)
 	gatewayStubs = serviceContender("mpreg gateway", grpcOptions{}.dial, handlerNode, serveGateway)
-	proxyStubs   = serviceContender("grpc-go proxy", grpcOptions{}.dial, grpcOptions{}.serve, grpcOptions{}.serveProxy)
+	workerStubs  = serviceContender("grpc-go with workers", grpcOptions{}.dial,
+		grpcOptions{server: []grpc.ServerOption{grpc.NumStreamWorkers(manyCallers)}}.serve)
+	proxyStubs = serviceContender("grpc-go proxy", grpcOptions{}.dial, grpcOptions{}.serve, grpcOptions{}.serveProxy)
 )
 
 var stubsSection = versus("stubs",
 	"The same generated stubs and handlers on both libraries. CPU time is summed over the client and the servers:",
 	[]matchup{
 		unaryCalls("unary, 64 callers", mpregStubs, manyCallers),
+		unaryCalls("the same, against stream workers", mpregStubs, manyCallers).against(workerStubs),
+		unaryCalls("unary, 1 MB", mpregStubs, 4).with(func(t *task) { t.Size = 1_000_000 }),
 		unaryCalls("unary, 1 caller", mpregStubs, 1),
 		stubStream("server stream", mpregStubs, downloadExperiment, smallItem),
 		stubStream("server stream of one message", mpregStubs, downloadExperiment, smallItem).with(func(t *task) { t.Items = 1 }),
@@ -31,6 +35,8 @@ var stubsSection = versus("stubs",
 		stubStream("bidirectional, ping-pong", mpregStubs, pingPongExperiment, smallItem),
 		stubStream("server stream, 32 KiB", mpregStubs, downloadExperiment, bulkItem),
 		stubStream("client stream, 32 KiB", mpregStubs, uploadExperiment, bulkItem),
+		stubStream("server stream, 32,700 B", mpregStubs, downloadExperiment, 32_700),
+		stubStream("client stream, 32,700 B", mpregStubs, uploadExperiment, 32_700),
 		unaryCalls("gateway, unary, 64 callers", gatewayStubs, manyCallers).against(proxyStubs),
 		unaryCalls("gateway, 14 kB, nested", gatewayStubs, manyCallers).against(proxyStubs).with(func(t *task) {
 			t.Operation = nestedOperation
@@ -55,7 +61,7 @@ func unaryCalls(name string, subject contender, callers int) matchup {
 
 func stubStream(name string, subject contender, experiment string, itemBytes int) matchup {
 	items := shortStream
-	if itemBytes == bulkItem {
+	if itemBytes > smallItem {
 		items = 0 // one stream for the whole measurement
 	}
 	return matchup{
