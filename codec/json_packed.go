@@ -7,14 +7,14 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/bulk"
-	"github.com/mpreg/mpreg/internal/wire/packed"
+	"github.com/mpreg/mpreg/internal/jsontext/packed"
 )
 
 // packedJSON is the codec of package packed. Its blocks are decoded directly only into the type that wrote them. In all other
 // cases the value is expanded first, so the outcome is always that of JSON.
 type packedJSON struct{}
 
-func init() { packed.Codec = packedJSON{} }
+func init() { packed.Codec = packedJSON{} } //nolint:gochecknoinits // the codec must not be exported
 
 func (packedJSON) Name() string { return packed.Name }
 
@@ -85,7 +85,7 @@ func (l floatLoops[T]) appendBlock(dst []byte, v reflect.Value, keepKind bool) (
 	out = bulk.Grow(packed.AppendHead(dst, kind, size), size)
 	for _, f := range s {
 		switch {
-		case f-f != 0: //nolint:gocritic,staticcheck // NaN or infinite
+		case !isFinite(float64(f)):
 			return dst, false
 		case l.bits == 32:
 			out = binary.LittleEndian.AppendUint32(out, math.Float32bits(float32(f)))
@@ -105,7 +105,7 @@ func (l floatLoops[T]) decodeBlock(b packed.Block, v reflect.Value) bool {
 	s := sliceOf[T](v)
 	for k := range s {
 		f := floatAt(b.Content, k, width)
-		if f-f != 0 { //nolint:gocritic,staticcheck // NaN or infinite
+		if !isFinite(f) {
 			v.SetZero()
 			return false
 		}

@@ -1,6 +1,7 @@
 package codec_test
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"testing"
@@ -8,8 +9,15 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/jsontext/packed"
 )
+
+var packedCodec, _ = packed.Codec.(codec.Codec)
+
+func unpack(v codec.Value) codec.Value {
+	v, _ = v.In(codec.JSON{})
+	return v
+}
 
 type blocks[B, F any] struct {
 	Name   string
@@ -30,9 +38,9 @@ func blocksOf[F any](number *rapid.Generator[F]) *rapid.Generator[any] {
 
 // checkPacked checks that data decodes like the JSON that it expands to.
 func checkPacked(t interface{ Errorf(string, ...any) }, data []byte) {
-	v := codec.Raw(wire.Packed, data)
-	text := wire.Unpack(v)
-	if bound := int64(len(data)) + wire.Growth(v); int64(len(text.Bytes())) > bound {
+	v := codec.Raw(packedCodec, data)
+	text := unpack(v)
+	if bound := packed.MaxSize(data); int64(len(text.Bytes())) > bound {
 		t.Errorf("%d bytes exceed the bound %d", len(text.Bytes()), bound)
 	}
 	for _, target := range []any{
@@ -50,9 +58,9 @@ func checkPacked(t interface{ Errorf(string, ...any) }, data []byte) {
 func TestPackedMeansJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := rapid.OneOf(blocksOf(rapid.Float32()), blocksOf(rapid.Float64())).Draw(t, "value")
-		v, err := codec.Encode(wire.Packed, x)
+		v, err := codec.Encode(packedCodec, x)
 		want, wantErr := codec.Encode(nil, x)
-		if got := wire.Unpack(v).Bytes(); string(got) != string(want.Bytes()) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
+		if got := unpack(v).Bytes(); !bytes.Equal(got, want.Bytes()) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
 			t.Fatalf("got %s, %v; want %s, %v", got, err, want.Bytes(), wantErr)
 		}
 		checkPacked(t, v.Bytes())
@@ -61,7 +69,7 @@ func TestPackedMeansJSON(t *testing.T) {
 
 func TestPackedNeedsNoText(t *testing.T) {
 	x := blocks[[]byte, float32]{Bytes: make([]byte, 3000), Floats: make([]float32, 1000)}
-	if v, _ := codec.Encode(wire.Packed, x); len(v.Bytes()) > 7100 || !codec.StaysOnFastPath(wire.Packed, x) {
+	if v, _ := codec.Encode(packedCodec, x); len(v.Bytes()) > 7100 || !codec.StaysOnFastPath(packedCodec, x) {
 		t.Errorf("the value has %d bytes, or is expanded to be decoded", len(v.Bytes()))
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	_ "unsafe" // for go:linkname
+	_ "unsafe" //nolint:depguard // only for go:linkname
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"

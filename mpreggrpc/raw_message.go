@@ -41,7 +41,7 @@ func cutString(data []byte, kind byte) (content, rest []byte, ok bool) {
 	if start < 0 || major != kind || n > uint64(len(data)-start) {
 		return nil, nil, false
 	}
-	end := start + int(n) //nolint:gosec // checked above
+	end := start + int(n)
 	return data[start:end], data[end:], true
 }
 

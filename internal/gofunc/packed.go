@@ -5,9 +5,9 @@ import (
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/jsontext/packed"
 	"github.com/mpreg/mpreg/internal/typemap"
 	"github.com/mpreg/mpreg/internal/wire"
-	"github.com/mpreg/mpreg/internal/wire/packed"
 )
 
 // A Packable is a type with the slices for which [wire.Packed] is faster than JSON. Its methods accept nil, which stands for any

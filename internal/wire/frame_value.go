@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/jsontext/packed"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
-	"github.com/mpreg/mpreg/internal/wire/packed"
 )
 
 // The first byte of an encoded value identifies its codec.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/wire/packed"
+	"github.com/mpreg/mpreg/internal/jsontext/packed"
 )
 
 // FeaturePacked in a HELLO announces that the sender reads and writes the codec Packed.

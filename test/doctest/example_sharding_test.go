@@ -23,7 +23,7 @@ type shardStore struct{}
 func (shardStore) put(string) {}
 
 func (shardStore) save() error {
-	fmt.Println("saved")
+	fmt.Println("saved") //nolint:forbidigo // the output of an example
 	return nil
 }
 
