@@ -129,9 +129,28 @@ func (p production) dial(ctx context.Context, address string) (service, error) {
 	if err != nil {
 		return nil, err
 	}
+	return dialTraced(func(token string, spans recorder) (service, error) {
+		return dialMpreg(mpreg.WithTLS(config), mpreg.WithToken(token), mpreg.WithTracer(p.tracer(spans)))(ctx, address)
+	})
+}
+
+// dialTraced calls dial with a JWT, and a recorder that is closed with the service.
+func dialTraced(dial func(token string, spans recorder) (service, error)) (service, error) {
 	token, err := newJWT()
 	if err != nil {
 		return nil, err
 	}
-	return dialMpreg(mpreg.WithTLS(config), mpreg.WithToken(token), mpreg.WithTracer(p.tracer(newRecorder())))(ctx, address)
+	spans := newRecorder()
+	s, err := dial(token, spans)
+	if err != nil {
+		return nil, closedBecause(err, spans)
+	}
+	return tracedService{s, spans}, nil
 }
+
+type tracedService struct {
+	service
+	spans recorder
+}
+
+func (s tracedService) Close() error { return closers{s.spans, s.service}.Close() }

@@ -24,22 +24,28 @@ import (
 // grpc returns a server and a proxy with the features of p.
 func (p production) grpc(name string) contender {
 	serve := func(ctx context.Context, before []string) (string, io.Closer, error) {
-		o, err := p.grpcOptions()
+		spans := newRecorder()
+		o, err := p.grpcOptions(spans)
 		if err != nil {
-			return "", nil, err
+			return "", nil, closedBecause(err, spans)
 		}
 		observer := newCallObserver()
 		o.server = append(o.server, grpc.UnaryInterceptor(observer.unary), grpc.StreamInterceptor(observer.stream))
+		start := o.serveProxy
 		if len(before) == 0 {
-			return o.serve(ctx, nil)
+			start = o.serve
 		}
-		return o.serveProxy(ctx, before)
+		address, serving, err := start(ctx, before)
+		if err != nil {
+			return "", nil, closedBecause(err, spans)
+		}
+		return address, closers{spans, serving}, nil
 	}
 	return serviceContender(name, p.dialGRPC, slices.Repeat([]server{serve}, 2)...)
 }
 
 // grpcOptions returns those for TLS and traces.
-func (p production) grpcOptions() (grpcOptions, error) {
+func (p production) grpcOptions(spans recorder) (grpcOptions, error) {
 	config, err := tlsConfig()
 	if err != nil {
 		return grpcOptions{}, err
@@ -50,7 +56,7 @@ func (p production) grpcOptions() (grpcOptions, error) {
 	}
 	if p.traces {
 		sampler := sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(0.01)))
-		provider := otelgrpc.WithTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(newRecorder()), sampler))
+		provider := otelgrpc.WithTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans), sampler))
 		propagator := otelgrpc.WithPropagators(propagation.TraceContext{})
 		o.server = append(o.server, grpc.StatsHandler(otelgrpc.NewServerHandler(provider, propagator)))
 		o.client = append(o.client, grpc.WithStatsHandler(otelgrpc.NewClientHandler(provider, propagator)))
@@ -59,20 +65,18 @@ func (p production) grpcOptions() (grpcOptions, error) {
 }
 
 func (p production) dialGRPC(ctx context.Context, address string) (service, error) {
-	o, err := p.grpcOptions()
-	if err != nil {
-		return nil, err
-	}
-	token, err := newJWT()
-	if err != nil {
-		return nil, err
-	}
-	o.client = append(o.client, grpc.WithPerRPCCredentials(bearer{"authorization": "Bearer " + token}))
-	return o.dial(ctx, address)
+	return dialTraced(func(token string, spans recorder) (service, error) {
+		o, err := p.grpcOptions(spans)
+		if err != nil {
+			return nil, err
+		}
+		o.client = append(o.client, grpc.WithPerRPCCredentials(bearer{"authorization": "Bearer " + token}))
+		return o.dial(ctx, address)
+	})
 }
 
 func (p production) gateway(ctx context.Context, before []string) (string, io.Closer, error) {
-	o, err := p.grpcOptions()
+	o, err := production{}.grpcOptions(recorder{})
 	if err != nil {
 		return "", nil, err
 	}
