@@ -168,6 +168,19 @@ func TestVerifiedTokenStillExpires(t *testing.T) {
 	})
 }
 
+func TestCriticalHeaderIsRejected(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		token := jwt.NewWithClaims(jwt.SigningMethodEdDSA, jwt.MapClaims{"iss": c.issuer, "aud": "mpreg", "sub": "user", "exp": time.Now().Unix() + 60})
+		token.Header["kid"] = "a"
+		for _, want := range []string{"valid", "invalid"} {
+			text, err := token.SignedString(signingKey("a"))
+			testkit.Must(t, err)
+			c.expect(text, want, 0)
+			token.Header["crit"] = []string{"restricted"}
+		}
+	})
+}
+
 func TestRotationWithoutKeyIDs(t *testing.T) {
 	testCache(t, func(t *testing.T, c *cacheTest) {
 		for _, id := range []string{"a", "b"} {
