@@ -43,6 +43,24 @@ func TestCanceledSuspectGivesUpItsTurn(t *testing.T) {
 	})
 }
 
+func TestLongRetryStopsKeepingCallsAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := &group{name: "f", isolation: new(isolation), clock: stoppedClock}
+		only := new(Worker)
+		g.add(only, workerOffer{})
+		s := &guest{group: g, call: newCallState(), started: time.Now().Add(-time.Second)}
+		if err := g.isolation.admit(t.Context(), s); err != nil {
+			t.Fatal(err)
+		}
+		defer g.isolation.prove(s).Stop()
+		for _, want := range []bool{true, false} {
+			if testkit.Pass(2 * time.Second); only.isolating.Load() != want {
+				t.Errorf("want calls to avoid the worker: %t", want)
+			}
+		}
+	})
+}
+
 func TestCallsAvoidWorkerWithSuspect(t *testing.T) {
 	g := &group{clock: stoppedClock}
 	g.add(new(Worker), workerOffer{})

@@ -161,6 +161,32 @@ func TestRetriesWaitWhileTheyHaveTime(t *testing.T) {
 	})
 }
 
+// TestRetriesLeaveTimeToFinish kills one of two workers at various times during calls that all have time for a retry.
+func TestRetriesLeaveTimeToFinish(t *testing.T) {
+	for _, ran := range []time.Duration{100 * time.Millisecond, 3 * time.Second, 11 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFragileWorkers(t, idempotentF, 0)
+			victim := f.start(0, idempotentF)
+			f.start(0, idempotentF)
+			client := f.Node(0).Client().With(mpreg.Timeout(ran + 14*time.Second))
+			for round := range 2 {
+				var calls sync.WaitGroup
+				for range 20 {
+					calls.Go(func() {
+						if _, err := client.Call(t.Context(), "f", 12_000, false); err != nil {
+							t.Errorf("after %v: %v", ran, err)
+						}
+					})
+				}
+				if testkit.Pass(ran); round == 1 {
+					_ = victim.Close()
+				}
+				calls.Wait()
+			}
+		})
+	}
+}
+
 // TestOrderlyExitsAreNoCrashes loses a call twice in that way, and once to a crash.
 func TestOrderlyExitsAreNoCrashes(t *testing.T) {
 	for name, leave := range map[string]func(testkit.Worker){

@@ -38,7 +38,7 @@ func newFragileWorkers(t *testing.T, offer string, perNode ...int) *fragileWorke
 	return f
 }
 
-func (f *fragileWorkers) start(node int, offer string) {
+func (f *fragileWorkers) start(node int, offer string) testkit.Worker {
 	socket := testkit.DialWorker(f.t, f.Node(node).URL(), websocket.Dialer{NetDialContext: f.Dial})
 	socket.Notify(`{"what":"HELLO","offers":[` + offer + `]}`) // a waiting call may overtake the response
 	testkit.Must(f.t, socket.SetReadDeadline(time.Time{}))
@@ -56,6 +56,7 @@ func (f *fragileWorkers) start(node int, offer string) {
 		_ = socket.Close()
 		w.running.Wait()
 	})
+	return socket
 }
 
 type fragileWorker struct {
