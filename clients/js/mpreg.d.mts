@@ -416,7 +416,26 @@ type StreamOf<Item> = AsyncIterable<Item> | Iterator<Item> | {
 };
 type SendableBytes = ArrayBuffer | ArrayBufferView;
 /** A body is a union of lists, for positional arguments, and of objects, for keywords. */
-type ArgumentForms<Body, Placeholder, Upload, List = Extract<Body, unknown[]>, Named = Exclude<Body, unknown[]>> = Positional<List, Placeholder, Upload> | WithFields<List, Placeholder, Upload> | (Named extends object ? [Keywords<Sendable<Named, Placeholder> & object>] | [...Positional<Prefixes<List>, Placeholder, Upload>, Keywords<Sendable<Partial<Named>, Placeholder> & object>] : never);
+type ArgumentForms<Body, Placeholder, Upload, List = Extract<Body, unknown[]>, Named = Exclude<Body, unknown[]>> = (true extends NeedsNoKeyword<List, Named> ? Positional<List, Placeholder, Upload> : never) | WithFields<List, Placeholder, Upload> | (Named extends object ? [Keywords<Sendable<Named, Placeholder> & object>] | Mixed<Prefixes<List>, List, Named, Placeholder, Upload> : never);
+type Mixed<Given, List, Named, Placeholder, Upload> = Given extends unknown[] ? [...Positional<Given, Placeholder, Upload>, Keywords<Sendable<StillNeeded<Named, Given, List>, Placeholder> & object>] : never;
+/** Includes true if some list of arguments is enough. The fields of a Go function's only parameter are no further ones. */
+type NeedsNoKeyword<List, Named, Lists = List> = [Named] extends [never] ? true : Named extends unknown ? List extends [Named] ? true : number extends (List & unknown[])["length"] ? true : IsOptional<StillNeeded<Named, List, Lists>> : never;
+type IsOptional<T> = T extends unknown ? ([RequiredKeys<T>] extends [never] ? true : false) : never;
+/**
+ * The keywords after the arguments Given, of which each supplies a required one until they make up a whole list. The
+ * document does not say which, so this is the union of all choices.
+ */
+type StillNeeded<Named, Given, List, Supplied extends PropertyKey = never, Taken extends unknown[] = []> = Given extends [infer First, ...infer Rest] ? Taken["length"] extends (List & unknown[])["length"] ? Without<Named, Supplied> : [Exclude<RequiredKeys<Named>, Supplied>] extends [never] ? Without<Named, Supplied> : {
+  [Key in Exclude<RequiredKeys<Named>, Supplied>]: StillNeeded<Named, Rest, List, Supplied | Key, [...Taken, First]>;
+}[Exclude<RequiredKeys<Named>, Supplied>] : Without<Named, Supplied>;
+type RequiredKeys<T> = keyof {
+  [Key in keyof T as Partial<Pick<T, Key>> extends Pick<T, Key> ? never : Key]: unknown;
+};
+type Without<T, Optional> = {
+  [Key in keyof T as Exclude<Key, Optional>]: T[Key];
+} & Partial<T> extends infer Both ? {
+  [Key in keyof Both]: Both[Key];
+} : never;
 /** The document does not say which parameter takes an input stream. It is a list or, for a worker's bytes, a string. */
 type Positional<List, Placeholder, Upload> = Extract<{
   [I in keyof List]: Sendable<List[I], Placeholder> | UploadFor<List[I], Upload>;

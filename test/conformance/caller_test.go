@@ -55,6 +55,9 @@ type request struct {
 	// input, if set, is streamed as the last argument of a plain call.
 	input iter.Seq2[json.RawMessage, error]
 
+	// readTimeout, if set, interrupts a read of a stream in an SDK, which then reads on.
+	readTimeout time.Duration
+
 	// onItem, if set, requests a stream. The adapter consumes no more items until it returns.
 	onItem func(json.RawMessage)
 }

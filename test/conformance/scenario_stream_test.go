@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -107,6 +108,17 @@ func streamCallerLeaves(c *cell) {
 	c.wantError(c.await(req), mpreg.Canceled, maybe, yes)
 	c.awaitDone(<-p.started)
 	testkit.Eventually(c, "the function returns", func() bool { return p.released.Err() != nil })
+}
+
+// streamInterruptedRead has a stream that never ends. Callers without a readTimeout reach its deadline.
+func streamInterruptedRead(c *cell) {
+	p := c.newProbe()
+	r := call("trickle", p.key)
+	r.timeout, r.readTimeout = time.Second, 100*time.Millisecond
+	req, _ := c.startStream(r)
+	if got := c.await(req); got.Err == nil || got.Err.Code != mpreg.Canceled && got.Err.Code != mpreg.DeadlineExceeded {
+		c.Errorf("got %v, want the stream to fail", got)
+	}
 }
 
 func streamLostExecutor(c *cell) {

@@ -109,6 +109,7 @@ var scenarios = []scenario{
 	{"stream/error", streamError, "An error follows the items that preceded it."},
 	{"stream/backpressure", streamBackpressure, "A slow caller stalls its function, and no other call."},
 	{"stream/caller-leaves", streamCallerLeaves, "The function stops when its caller leaves."},
+	{"stream/interrupted-read", streamInterruptedRead, "After a failed or interrupted read, the next one does not report a clean end."},
 	{"stream/lost-executor", streamLostExecutor, "A stream that has delivered an item is never retried."},
 
 	{"input/list", inputList, "A list, or the result of a command, fits a parameter for an input stream."},

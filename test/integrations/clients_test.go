@@ -79,6 +79,10 @@ func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	const text, limit = `{"type":"string","title":"text"}`, `{"type":"integer","title":"limit","default":5}`
 	testkit.RegisterWorker(t, s.URL(), `{"fun":"search","schema":{"params":[`+text+`,`+limit+`],"result":{"type":"boolean"},`+
 		`"keywords":{"type":"object","properties":{"text":`+text+`,"limit":`+limit+`},"additionalProperties":false}}},{"fun":"undeclared"},`+
+		`{"fun":"rank","schema":{"params":[`+text+`,`+limit+`],"keywords":{"type":"object","required":["by"],`+
+		`"properties":{"text":`+text+`,"limit":`+limit+`,"by":{"type":"boolean"}},"additionalProperties":false}}},`+
+		`{"fun":"crop","schema":{"params":[`+text+`,{"type":"integer","title":"width"},`+limit+`],"keywords":{"type":"object",`+
+		`"properties":{"text":`+text+`,"width":{"type":"integer"},"limit":`+limit+`},"additionalProperties":false}}},`+
 		`{"fun":"size","input":{"position":0,"bytes":true},"schema":{"params":[{"type":"string","contentEncoding":"base64"}]}}`)
 	web := httptest.NewServer(http.StripPrefix("/rpc", s.HTTP()))
 	t.Cleanup(web.Close)

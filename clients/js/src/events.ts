@@ -85,3 +85,19 @@ export class Deferred<T = void> {
     this.reject = reject;
   });
 }
+
+/** Makes a generator throw its error again at each read. It would otherwise look complete. Its next also works on a proxy. */
+export function keepFailing<T>(generator: AsyncGenerator<T, void>): AsyncGenerator<T, void> {
+  const next = generator.next.bind(generator);
+  let failure: { error: unknown } | undefined;
+  const unlessFailed = (step: IteratorResult<T, void>): IteratorResult<T, void> => {
+    if (step.done && failure) throw failure.error;
+    return step;
+  };
+  const fail = (error: unknown): never => {
+    failure ??= { error };
+    throw error;
+  };
+  generator.next = () => next().then(unlessFailed, fail);
+  return generator;
+}

@@ -8,6 +8,11 @@ interface NodeStream {
   readableObjectMode?: boolean;
   on(event: "error" | "readable", listener: () => void): unknown;
   destroy(): unknown;
+  iterator?(options: { destroyOnReturn: boolean }): AnyIterator;
+  method?: string | null; // of a server's request
+  remoteAddress?: string; // of a socket, but not of a child process's output
+  off?(event: "readable", listener: () => void): unknown;
+  resume?(): unknown;
 }
 
 /** What a Node.js stream or a readline interface tells about its past. Other emitters have none of it. */
@@ -21,6 +26,8 @@ interface Emitter {
 }
 
 const endOfItems: IteratorResult<unknown, unknown> = { done: true, value: undefined };
+
+function keepPaused(): void {}
 
 // An iterable may return the same iterator every time, which then looks empty.
 const openedIterators = new WeakSet<object>();
@@ -53,7 +60,7 @@ export class Source {
   hold(): void {
     const stream = this.#stream;
     if (isNodeStream(stream) && "readableFlowing" in stream) {
-      stream.on("readable", () => {}); // unlike pause, this outlasts the resume that follows a child process's exit
+      stream.on("readable", keepPaused); // unlike pause, this outlasts the resume that follows a child process's exit
     } else {
       this.#readAhead = this.#read(); // an iterator may subscribe only when it is first read
       this.#readAhead.catch(() => {}); // next reports it
@@ -93,6 +100,7 @@ export class Source {
       return readerOf(stream);
     }
     this.chunked = isNodeStream(stream) && stream.readableObjectMode === false;
+    if (isNodeStream(stream) && stream.iterator && carriesResponse(stream)) return stream.iterator({ destroyOnReturn: false });
     const iterator = Symbol.asyncIterator in stream ? stream[Symbol.asyncIterator]() : stream[Symbol.iterator]();
     if (openedIterators.has(iterator)) throw new Error("its iterator was used by an earlier call; create a new one");
     openedIterators.add(iterator);
@@ -103,7 +111,7 @@ export class Source {
     const stream = this.#stream;
     await Promise.resolve(); // a generator that is running cannot be closed, and it may be the one that cancels its call
     if (this.#exhausted) return;
-    if (isNodeStream(stream)) stream.destroy(); // its iterator would wait for the next chunk
+    if (isNodeStream(stream)) releaseNodeStream(stream, this.#iterator);
     else if (this.#iterator) await this.#iterator.return?.();
     else if ("getReader" in stream) await stream.cancel();
     else if ("next" in stream) await (stream as unknown as AnyIterator).return?.();
@@ -125,6 +133,21 @@ export function hasLostData(stream: Emitter): boolean {
 function isNodeStream(stream: object): stream is NodeStream {
   const { pipe, on, destroy } = stream as Record<string, unknown>;
   return typeof pipe === "function" && typeof on === "function" && typeof destroy === "function";
+}
+
+/** Reports whether destroying a stream would also end the response to its sender, as for a socket or a server's request. */
+function carriesResponse(stream: NodeStream): boolean {
+  return Boolean(stream.remoteAddress) || "respond" in stream || Boolean(stream.method);
+}
+
+/** Stops reading without waiting for the next chunk, as the stream's iterator would. */
+function releaseNodeStream(stream: NodeStream, iterator: AnyIterator | undefined): void {
+  if (!carriesResponse(stream)) return void stream.destroy();
+  stream.off?.("readable", keepPaused);
+  const discardRest = (): void => {
+    if (stream.method) stream.resume?.(); // as Node.js does with an unread request, whose connection would otherwise stall
+  };
+  Promise.resolve(iterator?.return?.()).then(discardRest, discardRest);
 }
 
 /** Only a stream of bytes has this kind of reader. */

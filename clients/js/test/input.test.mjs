@@ -60,6 +60,18 @@ test("an incomplete input is an error for the function, and fails the call even 
   assert.equal((await failures.next()).name, "AbortError");
 });
 
+test("an input that has failed does not end cleanly at the next read", async (t) => {
+  const outcomes = new Queue();
+  async function run(input) {
+    const items = input[Symbol.asyncIterator]();
+    outcomes.push((await Promise.allSettled([items.next(), items.next()])).map(({ status }) => status));
+  }
+  const { call, peer } = await serving(t, { f: { run, input: { position: 0 } } });
+  await call("f", streamed);
+  peer.send(end(1));
+  assert.deepEqual(await outcomes.next(), ["rejected", "rejected"]);
+});
+
 test("credit starts with the first read, follows the function, and is enforced", async (t) => {
   const turns = new Queue();
   async function run(input) {

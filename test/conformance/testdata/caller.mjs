@@ -65,9 +65,15 @@ async function* inputOf(id) {
   }
 }
 
-async function perform(cluster, { id, commands, plain, stream, binary, input }) {
+async function perform(cluster, { id, commands, plain, stream, binary, input, read_timeout_ms }) {
   const [command] = commands;
   if (input) command.args = [...(command.args ?? []), inputOf(id)];
+  if (read_timeout_ms) {
+    const signal = AbortSignal.timeout(read_timeout_ms);
+    const items = cluster.with({ signal }).stream(command.fun, ...argumentsOf(command));
+    const readAll = async () => { while (!(await items.next()).done); };
+    return readAll().catch(readAll).then(() => ({}), () => canceled);
+  }
   if (stream) {
     for await (const item of cluster.stream(command.fun, ...argumentsOf(command))) {
       if (!(await suite.ask(id, "item", item))) return canceled;

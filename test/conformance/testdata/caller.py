@@ -152,6 +152,12 @@ class AsyncCaller:
             task.cancel()
 
     async def perform(self, cluster, request):
+        if request.get("read_timeout_ms"):
+            items = invoke(cluster.stream, request, async_input)
+            while True:
+                with contextlib.suppress(asyncio.TimeoutError):
+                    if await asyncio.wait_for(anext(items, CANCELED), request["read_timeout_ms"] / 1000) is CANCELED:
+                        return {}
         if request["stream"]:
             async with contextlib.aclosing(invoke(cluster.stream, request, async_input)) as items:
                 async for item in items:
@@ -184,6 +190,12 @@ class BlockingCaller(AsyncCaller):
         return await asyncio.wrap_future(self.threads.submit(self.block, cluster, request))
 
     def block(self, cluster, request):
+        if request.get("read_timeout_ms"):  # only the call's own timeout can interrupt it
+            items = invoke(cluster.stream, request, blocking_input)
+            with contextlib.suppress(mpreg.Error):
+                list(items)
+            list(items)
+            return {}
         if request["stream"]:
             for item in invoke(cluster.stream, request, blocking_input):
                 if not suite.invoke(request["id"], "item", item).result():

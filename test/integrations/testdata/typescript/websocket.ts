@@ -43,6 +43,10 @@ export async function accepted(numbers: AsyncIterable<number>, body: ReadableStr
   await cluster.call("search", "go", 3);
   await cluster.call("search", "go", new Keywords({ limit: 3 }));
   await cluster.call("search", new Keywords({ text: "go" }));
+  await cluster.call("rank", "go", 3, new Keywords({ by: true }));
+  await cluster.call("rank", new Keywords({ text: "go", by: true }));
+  await cluster.call("crop", "go", new Keywords({ width: 3 }));
+  await cluster.call("crop", "go", 3, new Keywords({ limit: 3 }));
   await cluster.call("undeclared", 1, "two", new Keywords({ three: 3 }));
   await cluster.call("same", { any: ["value"] });
   const list: number[] = await cluster.call("count", 3);
@@ -64,6 +68,12 @@ export async function rejected(words: AsyncIterable<string>) {
   await cluster.call("add", 1);
   // @ts-expect-error So it is for a worker's function.
   await cluster.call("search");
+  // @ts-expect-error A required keyword is missing.
+  await cluster.call("rank", "go", 3);
+  // @ts-expect-error So it is beside another one.
+  await cluster.call("rank", "go", new Keywords({ limit: 3 }));
+  // @ts-expect-error A required parameter is passed in neither way.
+  await cluster.call("crop", "go", new Keywords({ limit: 3 }));
   // @ts-expect-error There is one argument too many.
   await cluster.call("add", 1, 2, 3);
   // @ts-expect-error The function has no parameters.
