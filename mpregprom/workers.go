@@ -43,6 +43,9 @@ func describeWorkers(to chan<- *prometheus.Desc) {
 func collectWorkers(to chan<- prometheus.Metric, workers []mpreg.WorkerStatus) {
 	for slot := range workers {
 		w := &workers[slot]
+		if w.State == "standby" || w.State == "draining" { // the rest have no slot
+			return
+		}
 		command := strings.ToValidUTF8(w.Command, "\uFFFD") // a file name may be any bytes, but a label may not
 		for _, r := range workerReadings {
 			to <- prometheus.MustNewConstMetric(r.desc, r.kind, r.read(w), command, strconv.Itoa(slot))

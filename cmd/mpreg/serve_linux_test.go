@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,6 +44,28 @@ func (n *nodeProcess) replaceWorkers() {
 	if err := n.Process.Signal(syscall.SIGUSR2); err != nil {
 		n.t.Fatal(err)
 	}
+}
+
+func TestReplacementFollowsSymbolicLink(t *testing.T) {
+	current := filepath.Join(t.TempDir(), "current")
+	deploy := func() string {
+		release := t.TempDir()
+		if err := errors.Join(os.Symlink(release, current+".new"), os.Rename(current+".new", current)); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(release, "started")
+	}
+	await := func(file string) {
+		eventually(t, "a process starts in "+file, func() bool { return os.Remove(file) == nil })
+	}
+	build(t)
+	first := deploy()
+	t.Chdir(current)
+	node := startProcess(t, nil, "--", "/bin/sh", "-c", "touch started; cat")
+	await(first)
+	second := deploy()
+	node.replaceWorkers()
+	await(second)
 }
 
 // TestServeReplacesOnSignal: a second signal restarts a replacement that is waiting, and a third reports a failure.

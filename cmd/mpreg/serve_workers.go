@@ -65,8 +65,13 @@ func (f *workerFlags) supervise(ctx context.Context, server *mpreg.Server) error
 	var locs []string
 	overrideList(&locs, f.WorkerLocs)
 	ctx = context.WithoutCancel(ctx) // the workers must outlast the signal that starts the drain
+	dir, _ := os.Getwd()             // as the shell has named it, so that a symbolic link is followed anew
 	command := func() *exec.Cmd {
-		return exec.CommandContext(ctx, words[0], words[1:]...) //nolint:gosec // the operator's own command line
+		cmd := exec.CommandContext(ctx, words[0], words[1:]...) //nolint:gosec // the operator's own command line
+		if _, err := os.Stat(dir); err == nil {                 // it may have been renamed
+			cmd.Dir = dir
+		}
+		return cmd
 	}
 	if err := server.Supervise(count, command, locs...); err != nil {
 		return fmt.Errorf("--worker-locs: %w", errors.Unwrap(err)) // the other arguments are valid

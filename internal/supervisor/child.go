@@ -19,6 +19,9 @@ const (
 	// gracePeriod is how long a process may take to exit after its standard input was closed.
 	gracePeriod = 5 * time.Second
 
+	// promptExit is how long a process that is stopping has to free its memory before its successor starts.
+	promptExit = 500 * time.Millisecond
+
 	// pollPeriod is how often a replacement checks its progress. Notifications would cost every call.
 	pollPeriod = 25 * time.Millisecond
 )
@@ -188,6 +191,25 @@ func (c *child) retire() {
 		c.succession.Withdraw(w)
 	}
 	close(c.retiring)
+}
+
+// lingers reports whether the process has said that it is stopping, and has not exited promptly.
+func (c *child) lingers() bool {
+	workers := c.connections.workers()
+	return len(workers) > 0 && !slices.ContainsFunc(workers, func(w *worker.Worker) bool {
+		left := w.LeftAt()
+		return left == nil || time.Since(*left) < promptExit
+	})
+}
+
+// hasEnded reports whether c is done.
+func (c *child) hasEnded() bool {
+	select {
+	case <-c.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // stuckFunction returns a function whose slots are all held by calls that were canceled at least age ago, or "".

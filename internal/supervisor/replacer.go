@@ -15,8 +15,8 @@ const (
 	// stuckStartLimit is how long the replacement of a stuck process may take to register.
 	stuckStartLimit = 10 * time.Minute
 
-	// maxStuckPeriod is the longest time between two searches for stuck processes.
-	maxStuckPeriod = time.Second
+	// watchPeriod is the time between two searches for stuck or stopping processes.
+	watchPeriod = 250 * time.Millisecond
 )
 
 var errPreempted = errors.New("a replacement of all workers was requested")
@@ -130,10 +130,9 @@ func (r *replacer) awaitExit(ctx context.Context, old *child) {
 	}
 }
 
-// watchStuck replaces stuck processes until ctx is done.
-func (r *replacer) watchStuck(ctx context.Context, slots func() []*slot) {
-	age := r.node.Config.StuckWorkerTimeout
-	ticker := time.NewTicker(min(max(age/checksPerLimit, minCheckPeriod), maxStuckPeriod))
+// watch replaces the processes that take no more calls, until ctx is done.
+func (r *replacer) watch(ctx context.Context, slots func() []*slot) {
+	ticker := time.NewTicker(watchPeriod)
 	defer ticker.Stop()
 	failedAt := make(map[*processSpec]time.Time)
 	for {
@@ -146,21 +145,25 @@ func (r *replacer) watchStuck(ctx context.Context, slots func() []*slot) {
 			if r.node.Draining() || time.Since(failedAt[s.spec]) < maxBackoff {
 				continue
 			}
-			if err := r.replaceIfStuck(ctx, s, age); err != nil {
+			if err := r.replaceIfUseless(ctx, s); err != nil {
 				failedAt[s.spec] = time.Now()
 			}
 		}
 	}
 }
 
-// replaceIfStuck replaces a slot's process if canceled calls have held all slots of one of its functions for age.
-func (r *replacer) replaceIfStuck(ctx context.Context, s *slot, age time.Duration) error {
+// replaceIfUseless replaces a slot's process if it lingers, or if canceled calls have held all slots of one of its functions
+// for StuckWorkerTimeout.
+func (r *replacer) replaceIfUseless(ctx context.Context, s *slot) error {
 	c := s.snapshot().current
 	if c == nil {
 		return nil
 	}
-	function := c.stuckFunction(age)
-	if function == "" {
+	function, lingers := "", c.lingers()
+	if age := r.node.Config.StuckWorkerTimeout; age > 0 && !lingers {
+		function = c.stuckFunction(age)
+	}
+	if function == "" && !lingers {
 		return nil
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -169,14 +172,20 @@ func (r *replacer) replaceIfStuck(ctx context.Context, s *slot, age time.Duratio
 		return nil
 	}
 	defer func() { <-r.turn }()
-	r.node.Log.Warn("worker process is stuck in canceled calls; replacing it", "worker", c.name, "pid", c.pid, "function", function)
+	if lingers {
+		r.node.Log.Info("worker process is stopping; starting its successor", "worker", c.name, "pid", c.pid)
+	} else {
+		r.node.Log.Warn("worker process is stuck in canceled calls; replacing it", "worker", c.name, "pid", c.pid, "function", function)
+	}
 	ctx, stop := context.WithTimeout(ctx, stuckStartLimit)
 	defer stop()
 	result := s.requestReplacement(ctx, c.started)
 	if result.err != nil {
 		r.node.Log.Warn("stuck worker process was not replaced", "worker", c.name, "pid", c.pid, "err", result.err)
 	}
-	r.awaitExit(ctx, result.old)
+	if !lingers { // otherwise the next slot may have no worker meanwhile
+		r.awaitExit(ctx, result.old)
+	}
 	return result.err
 }
 
@@ -187,7 +196,7 @@ func (r *replacer) takeFreeTurn(preempt context.CancelCauseFunc) bool {
 	if r.requests > 0 {
 		return false
 	}
-	r.turn <- struct{}{} // free, because only watchStuck takes it without a request
+	r.turn <- struct{}{} // free, because only watch takes it without a request
 	r.preempt = preempt
 	return true
 }

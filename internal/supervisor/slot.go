@@ -49,9 +49,10 @@ type slot struct {
 
 // slotState is the present and the past of a slot.
 type slotState struct {
-	current  *child // nil during a backoff
-	restarts int    // processes that were started because one had ended; replacements do not count
-	lastExit exit   // of the latest process that ended while it was current
+	current  *child   // nil during a backoff
+	started  []*child // those that were running when the latest was started; never modified
+	restarts int      // processes that were started because one had ended; replacements do not count
+	lastExit exit     // of the latest process that ended while it was current
 	crashes  crashHistory
 	command  string // the public name of the latest current process
 	stopped  bool   // the last process has ended
@@ -170,7 +171,13 @@ func (s *slot) awaitLastExit() {
 	c.log(c.exit.level(), message)
 }
 
-func (s *slot) start(as role) *child { return startChild(s.env, s.spec, s.succession, as) }
+func (s *slot) start(as role) *child {
+	c := startChild(s.env, s.spec, s.succession, as)
+	s.update(func(state *slotState) {
+		state.started = append(slices.DeleteFunc(slices.Clone(state.started), (*child).hasEnded), c)
+	})
+	return c
+}
 
 // scheduleRestart begins the backoff after the current process has ended.
 func (s *slot) scheduleRestart() {

@@ -190,9 +190,7 @@ func (s *Supervisor) openLocked() error {
 	env := &environment{node: s.node, gateway: gateway}
 	env.stopping, env.stop = context.WithCancel(context.Background())
 	env.killed, env.kill = context.WithCancel(context.Background())
-	if s.node.Config.StuckWorkerTimeout > 0 {
-		env.running.Go(func() { s.replacer.watchStuck(env.stopping, s.allSlots) })
-	}
+	env.running.Go(func() { s.replacer.watch(env.stopping, s.allSlots) })
 	s.env = env
 	return nil
 }

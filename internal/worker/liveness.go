@@ -23,6 +23,9 @@ func (w *Worker) HasServed() bool {
 	return w.served
 }
 
+// LeftAt returns when the worker said that it is stopping, or nil if it has not, or has registered since.
+func (w *Worker) LeftAt() *time.Time { return w.leftAt.Load() }
+
 // SetUnresponsive sets whether new calls prefer the node's other workers to this one.
 func (w *Worker) SetUnresponsive(unresponsive bool) { w.routing.SetSuspect(unresponsive) }
 

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -80,6 +81,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		}
 		p.assignNumber(w)
 		delete(p.leaving, w)
+		w.leftAt.Store(nil)
 		for _, o := range list {
 			id := offerID(o.Function, o.Locs)
 			g := p.groups[id]
@@ -132,6 +134,9 @@ func (p *Pool) Goodbye(w *Worker, goodbye *wire.WorkerNotice) {
 	p.removing.Lock()
 	defer p.removing.Unlock()
 	p.remove(w, goodbye.Offers, goodbye.Exiting)
+	if goodbye.Exiting || goodbye.Offers == nil {
+		w.leftAt.Store(new(time.Now()))
+	}
 }
 
 // Unregister withdraws offers of w. An offer without locs matches all offers of that name; a nil

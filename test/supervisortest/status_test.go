@@ -71,6 +71,54 @@ func TestStatus(t *testing.T) {
 	expectHistory(t, p.awaitStatus("stopped", 0), 2, 2, "signal: killed (")
 }
 
+// TestLingeringWorkerIsReplaced stops a worker during a call that keeps it alive.
+func TestLingeringWorkerIsReplaced(t *testing.T) {
+	t.Parallel()
+	p := newPuppets(t, mpreg.Config{})
+	p.supervise(1)
+	old := p.next(offerF)
+	result := p.call(t.Context(), "f")
+	call := old.NextCall()
+	old.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
+	expectListed := func(want ...any) {
+		testkit.Eventually(t, fmt.Sprint(want...), func() bool {
+			var got []any
+			for _, w := range p.server.Status().Workers {
+				got = append(got, w.State, w.PID)
+			}
+			return slices.Equal(got, want)
+		})
+	}
+
+	next := p.next("")
+	expectListed("running", old.pid, "standby", next.pid)
+	next.Register(offerF)
+	p.expectServing(next, "f")
+	expectListed("running", next.pid, "draining", old.pid)
+	old.Respond(call, "1")
+	testkit.Must(t, testkit.Within(t, "the result", result).Err)
+	expectListed("running", next.pid)
+}
+
+func TestMemoryCountsSharedPagesOnce(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux reports memory")
+	}
+	p := newPuppets(t, mpreg.Config{})
+	testkit.Must(t, p.server.Supervise(1, func() *exec.Cmd {
+		cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c",
+			`model=$(head -c 10000000 /dev/zero | tr '\0' x); exec 3<&0; for i in 1 2 3 4 5 6 7 8; do (read -r _ <&3) & done; echo; wait`)
+		cmd.Stdout = p
+		return cmd
+	}))
+	testkit.Within(t, "the forks", p.started)
+	testkit.Eventually(t, "about 10 MB", func() bool {
+		used := p.server.Status().Workers[0].MemoryBytes
+		return 10e6 < used && used < 60e6
+	})
+}
+
 func TestStatusOfMissingProgram(t *testing.T) {
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})

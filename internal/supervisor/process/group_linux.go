@@ -2,10 +2,12 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"os"
 	"os/exec"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -76,10 +78,19 @@ func Usages() map[int]Usage {
 		for _, ticks := range fields[statTimes : statTimes+4] {
 			usage.CPU += time.Duration(number(ticks)) * statTick
 		}
-		usage.MemoryBytes += number(fields[statPages]) * int64(os.Getpagesize())
+		resident := number(fields[statPages]) * int64(os.Getpagesize())
+		usage.memory = append(usage.memory, sync.OnceValue(func() int64 { return cmp.Or(proportionalSize(entry.Name()), resident) }))
 		groups[group] = usage
 	}
 	return groups
+}
+
+// proportionalSize returns a process's share of the memory that it maps, or 0 if that cannot be read.
+func proportionalSize(pid string) int64 {
+	sums, _ := os.ReadFile("/proc/" + pid + "/smaps_rollup")
+	_, rest, _ := bytes.Cut(sums, []byte("\nPss:"))
+	kibibytes, _, _ := bytes.Cut(rest, []byte("kB"))
+	return number(bytes.TrimSpace(kibibytes)) << 10
 }
 
 // number returns 0 for a malformed field.

@@ -4,8 +4,16 @@ import "time"
 
 // Usage is what the members of a process group use together.
 type Usage struct {
-	CPU         time.Duration // user and system time, including that of the children that they have waited for
-	MemoryBytes int64         // resident; a shared page counts for each member
+	CPU    time.Duration  // user and system time, including that of the children that they have waited for
+	memory []func() int64 // of each member
+}
+
+// Memory returns the resident bytes. A shared page is divided among its processes. The first call takes time in proportion.
+func (u Usage) Memory() (bytes int64) {
+	for _, member := range u.memory {
+		bytes += member()
+	}
+	return bytes
 }
 
 // CPUTime returns the CPU time of one process group, and whether it could be measured. It costs as much as [Usages].
