@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func wideRetry(c *cell) {
@@ -74,8 +75,8 @@ func shardedFunction(c *cell) {
 	req, first := c.startRunning(graph(commands...), p)
 	p.release()
 	for range len(commands) - 1 {
-		if r, early := c.awaitRun(req, p); r.host != first.host {
-			c.Fatalf("the key ran on two executors: %v", early)
+		if r := testkit.Within(c, "a run", p.started); r.host != first.host {
+			c.Fatal("the key ran on two executors")
 		}
 	}
 	if got := c.await(req); got.Err != nil || len(got.Results) != len(commands) {
