@@ -7,5 +7,6 @@ import (
 )
 
 // LendResult is like the method Call of client, an *mpreg.Client, but passes the result to use. That must keep none of its
-// memory, which is then reused. Package mpreg sets it for mpreggrpc, whose result types are known only at run time.
+// memory, which is then reused. So is that of an arg of type *codec.Value, if the call succeeds. Package mpreg sets it for
+// mpreggrpc, whose result types are known only at run time.
 var LendResult func(ctx context.Context, client any, function string, arg any, use func(codec.Value)) error
