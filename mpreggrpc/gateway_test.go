@@ -1,9 +1,13 @@
 package mpreggrpc_test
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"iter"
+	"strconv"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -15,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/mpreggrpc"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -58,6 +63,49 @@ func TestGatewayWithoutGeneratedCode(t *testing.T) {
 		wantCode(t, conn.Invoke(t.Context(), "/a.B/Missing", payload(""), &text), codes.Unimplemented)
 		wantCode(t, conn.Invoke(t.Context(), "/a.B/Plain", payload(""), &text), codes.Unimplemented)
 	})
+}
+
+// TestGatewayReusesOnlyFreeMemory has a provider on another node, whose messages are recycled, and one on the gateway's own,
+// which keeps its arguments.
+func TestGatewayReusesOnlyFreeMemory(t *testing.T) {
+	for provider := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			const callers, rounds = 8, 5
+			kept := make(chan mpreg.Value, callers*rounds)
+			c := mpregtest.NewCluster(t, 2)
+			c.Node(provider).Server().MustRegister("a.B/Keep", func(v mpreg.Value) mpreg.Value {
+				kept <- v
+				return v
+			})
+			registrar := &mpreggrpc.Registrar{Server: c.Node(provider).Server()}
+			pb.RegisterTestServiceServer(registrar, service{unary: func(ctx context.Context, r *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+				body, err := mpreg.Call[[]byte](ctx, c.Node(0).Server().Client().With(mpreg.UseCodec(codec.CBOR{})), "a.B/Keep", r.GetPayload().GetBody())
+				return &pb.SimpleResponse{Payload: &pb.Payload{Body: body}}, err
+			}})
+			c.WaitConverged()
+			client := pb.NewTestServiceClient(dialGRPC(t, grpc.NewServer(mpreggrpc.Gateway(c.Node(0).Server()))))
+			var calls sync.WaitGroup
+			for i := range callers {
+				calls.Go(func() {
+					want := strings.Repeat(strconv.Itoa(i), 10_000)
+					for range rounds {
+						got, err := client.UnaryCall(t.Context(), &pb.SimpleRequest{Payload: payload(want)})
+						if string(got.GetPayload().GetBody()) != want {
+							t.Errorf("caller %d got %.20q, %v", i, got.GetPayload().GetBody(), err)
+						}
+					}
+				})
+			}
+			calls.Wait()
+			close(kept)
+			for v := range kept {
+				var body []byte
+				if err := v.Decode(&body); err != nil || bytes.Count(body, body[:1]) != 10_000 {
+					t.Errorf("a kept argument has become %.20q, %v", body, err)
+				}
+			}
+		})
+	}
 }
 
 func TestGatewayActsForItsCaller(t *testing.T) {

@@ -2,9 +2,14 @@ package mpreggrpc
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/mpregproto"
 )
@@ -14,10 +19,15 @@ var itemHead = []byte("\xdampb1\x82")
 
 // appendItem appends a message in the binary codec.
 func appendItem(dst []byte, name string, wire []byte) []byte {
-	const maxHeads = 2 * 9
-	dst = slices.Grow(dst, len(itemHead)+maxHeads+len(name)+len(wire))
+	dst = slices.Grow(dst, itemSize(name, wire))
 	dst = appendText(append(dst, itemHead...), name)
 	return append(cborhead.Append(dst, cborhead.Bytes, uint64(len(wire))), wire...)
+}
+
+// itemSize returns an upper bound of what appendItem appends.
+func itemSize(name string, wire []byte) int {
+	const maxHeads = 2 * 9
+	return len(itemHead) + maxHeads + len(name) + len(wire)
 }
 
 func appendText(dst []byte, text string) []byte {
@@ -67,7 +77,11 @@ func (m *rawMessage) Marshal() ([]byte, error) {
 
 // Unmarshal copies the wire format.
 func (m *rawMessage) Unmarshal(wire []byte) error {
-	m.item = appendItem(nil, m.name, wire)
+	var buf []byte
+	if len(wire) > bulk.Small {
+		buf = bulk.Get(itemSize(m.name, wire))
+	}
+	m.item = appendItem(buf, m.name, wire)
 	return nil
 }
 
@@ -76,3 +90,11 @@ func (m *rawMessage) UnmarshalVT(wire []byte) error { return m.Unmarshal(wire) }
 func (m *rawMessage) Reset()                        { m.item = nil }
 func (m *rawMessage) String() string                { return m.value().String() }
 func (*rawMessage) ProtoMessage()                   {}
+
+// A lentMessage is a response whose memory is reused once it has been sent, so every codec must copy it. Its unknown fields are
+// the wire format.
+type lentMessage struct{ emptypb.Empty }
+
+func (m *lentMessage) Marshal() ([]byte, error)   { return proto.Marshal(&m.Empty) }
+func (m *lentMessage) MarshalVT() ([]byte, error) { return m.Marshal() }
+func (m *lentMessage) UnmarshalVT([]byte) error   { return errors.ErrUnsupported }
