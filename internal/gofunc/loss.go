@@ -38,7 +38,7 @@ func mayHaveEmptyObject(v codec.Value) bool {
 	if wire.IsCBORBased(v.Codec()) {
 		return bytes.IndexByte(v.Bytes(), emptyMap) >= 0
 	}
-	return bytes.Contains(jsonText(v), []byte("{}"))
+	return matchesText(v, func(text []byte) bool { return bytes.Contains(text, []byte("{}")) })
 }
 
 // lossError reports a struct that would arrive empty.

@@ -60,13 +60,18 @@ func isPackedSlice(t reflect.Type) bool {
 	return element == reflect.Uint8 || element == reflect.Float32 || element == reflect.Float64
 }
 
-// jsonText returns what a search of v's JSON must look at, or nil for another codec.
-func jsonText(v codec.Value) []byte {
+// matchesText reports whether v is JSON, and matches in any part that is outside its blocks.
+func matchesText(v codec.Value, match func(text []byte) bool) bool {
 	if _, isJSON := v.Codec().(codec.JSON); isJSON {
-		return v.Bytes()
+		return match(v.Bytes())
 	}
-	if wire.IsPacked(v) {
-		return packed.Outline(v.Bytes())
+	if !wire.IsPacked(v) {
+		return false
 	}
-	return nil
+	for text := range packed.Parts(v.Bytes()) {
+		if match(text) {
+			return true
+		}
+	}
+	return false
 }

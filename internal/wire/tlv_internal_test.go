@@ -22,6 +22,7 @@ func TestShortcutsCoverEveryField(t *testing.T) {
 		r := newCall()
 		setNonZero(reflect.ValueOf(r).Elem().FieldByIndex(field.Index))
 		check(field.Name, r.hasOptionTLVs(), func(c *coder) { c.optionTLVs(r) })
+		check(field.Name, r.hasOptionTLVs() || r.hasCommonTLVs() || r.Accept != "", func(c *coder) { c.requestTLVs(r, false) })
 	}
 	for field := range reflect.TypeFor[Command]().Fields() {
 		r := newCall()

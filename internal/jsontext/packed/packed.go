@@ -107,6 +107,9 @@ func Outline(data []byte) (outline []byte) {
 // MaxSize returns an upper bound for the size of the expanded text.
 func MaxSize(data []byte) (size int64) {
 	const maxNumber = len("-0.0000012345678901234567,")
+	if len(data) < 1<<10 { // which is far below any limit, and not worth a scan
+		return int64(len(data) * maxNumber)
+	}
 	for text, b := range Parts(data) {
 		size += int64(len(text))
 		if n := int64(len(b.Content)); b.Kind == Bytes {
