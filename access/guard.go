@@ -86,6 +86,14 @@ func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	return nil
 }
 
+// Stale reports whether the current contents of the file are not fully in effect.
+func (g *guard) Stale(*slog.Logger) bool { return g.file.source.Stale(g.log) }
+
+// Allows implements [hook.ListFilter].
+func (g *guard) Allows(caller, function string, locs []string) bool {
+	return g.file.source.Latest(g.log).decide(caller, function, locs).allowed
+}
+
 // failWith returns an authorizer that rejects a call without a record in the audit log.
 func failWith(err error) mpreg.Authorizer {
 	return func(context.Context, *mpreg.Invocation) error { return err }

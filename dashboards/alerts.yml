@@ -56,11 +56,15 @@ groups:
           summary: "{{ $value }} node(s) of {{ $labels.job }} stopped responding"
           description: A node has crashed, hangs or is partitioned. "mpreg peers" lists the nodes and their states.
 
-      # Nodes are scraped at different times, so their counts also differ while members come and go.
+      # Some node sees fewer members than another does, or than have been ready for a minute. Nodes are scraped at
+      # different times, so their counts also differ while members come and go.
       - alert: MpregClusterDivided
         expr: |
-          max by (job) (min_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members)
-            > min by (job) (max_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members)
+          min by (job) (max_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members)
+            < max by (job) (
+              min_over_time(mpreg_members{state="alive"}[1m]) and mpreg_members
+                or count by (job) (mpreg_ready == 1 and min_over_time(mpreg_ready[1m]) == 1)
+            )
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -82,11 +86,51 @@ groups:
 
       # The crashes of a command's workers add up, because calls that kill a worker go to each in turn.
       - alert: MpregWorkerCrashLoop
-        expr: sum by (job, instance, command) (mpreg_worker_recent_crashes) >= 3
+        expr: |
+          sum by (job, instance, command) (mpreg_worker_recent_crashes) >= 3
+            unless sum by (job, instance, command) (increase(mpreg_worker_crashes_total[2m])) == 0
         labels: {severity: critical}
         annotations:
           summary: Worker {{ $labels.command }} on {{ $labels.instance }} is in a crash loop
           description: It has crashed {{ $value }} times in 10 minutes. "mpreg status" shows its last exit, and the node's log has its output.
+
+      # The next four repeat what nodes find wrong with themselves. "mpreg top" and the web UI add the cause.
+      - alert: MpregCallersRefused
+        expr: mpreg_symptoms{kind="refused"}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} turns callers away: {{ $labels.subject }}"
+          description: They fail to connect or to authenticate. "mpreg top" shows the latest error.
+
+      - alert: MpregSlowerThanBefore
+        expr: max by (job, instance, subject) (mpreg_symptoms{kind=~"slow|hung"})
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ or $labels.subject \"The node\" }} is much slower than before on {{ $labels.instance }}"
+          description: Its queue may be growing, or a call may be hung. "mpreg top" lists a slow dependency first.
+
+      # MpregMemberLost, MpregClusterDivided and MpregNodeNotReady cover the excluded subjects.
+      - alert: MpregNotWorking
+        expr: |
+          max by (job, instance, subject) (
+            mpreg_symptoms{kind="down", subject!~"members|readiness"}
+              or label_replace(mpreg_worker_running == 0, "subject", "$1", "command", "(.*)")
+          )
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Not working on {{ $labels.instance }}: {{ $labels.subject }}"
+          description: A worker, its replacement, a connection to a peer or the reload of a file has failed. "mpreg top" shows why.
+
+      - alert: MpregNearLimit
+        expr: mpreg_symptoms{kind="limit"}
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is near its limit of {{ $labels.subject }}"
+          description: Look for a leak, add nodes, or raise the limit. "mpreg top" shows the figures.
 
       - record: mpreg:calls:rate5m
         expr: |
@@ -100,11 +144,16 @@ groups:
           sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])) > 0
             unless sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!~"ok|canceled"}[2m])) > 0
 
+      # A few errors that a function returns are normal, so those have a higher threshold.
       - alert: MpregCallsFail
         expr: |
-          sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded"}[5m]))
-            / sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded"}[5m])) >= 0.01
-            unless mpreg:calls_recovered:rate2m
+          (
+            sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded"}[5m]))
+              / sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded"}[5m])) >= 0.01
+            or sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
+              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1 < 0.25
+              and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"}) * 300 >= 10
+          ) unless mpreg:calls_recovered:rate2m
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -175,7 +224,8 @@ groups:
             (rate(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote"}[5m])))
 
       # The load balancer avoids a node after one slow call, so the median there may come from that call
-      # alone. The last condition ignores a node with fewer than 10 calls.
+      # alone. So this ignores a node with fewer than 10 calls. It also ignores nodes with different locs,
+      # which may do different work.
       - alert: MpregFunctionSlowOnOneNode
         expr: |
           mpreg:call_duration_seconds:median5m
@@ -183,6 +233,8 @@ groups:
             >= on (job, function) group_left 0.05 + min by (job, function) (mpreg:call_duration_seconds:median5m)
             and sum by (job, function, instance)
               (increase(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote", le="+Inf"}[5m])) >= 10
+            unless on (job, function)
+              max by (job, function) (mpreg_function_locs_hash) > min by (job, function) (mpreg_function_locs_hash)
         for: 5m
         labels: {severity: warning}
         annotations:

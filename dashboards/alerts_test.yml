@@ -527,3 +527,73 @@ tests:
             exp_annotations:
               summary: 30% of the calls to echo_all end with an error
               description: '"mpreg top" and the web UI show the recent errors.'
+
+  - name: the symptoms of a node
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="refused", subject="tls"}', values: 1x20}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="hung", subject="f"}', values: 1x20}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="limit", subject="memory"}', values: 1x20}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="down", subject="w.py"}', values: 1x20}
+      - {series: 'mpreg_worker_running{job="mpreg", instance="a", command="w.py", slot="1"}', values: 0x20}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: MpregCallersRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, kind: refused, subject: tls}
+            exp_annotations:
+              summary: 'a turns callers away: tls'
+              description: They fail to connect or to authenticate. "mpreg top" shows the latest error.
+      - eval_time: 8m
+        alertname: MpregSlowerThanBefore
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, subject: f}
+            exp_annotations:
+              summary: 'f is much slower than before on a'
+              description: Its queue may be growing, or a call may be hung. "mpreg top" lists a slow dependency first.
+      - eval_time: 8m
+        alertname: MpregNotWorking
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, subject: w.py}
+            exp_annotations:
+              summary: 'Not working on a: w.py'
+              description: A worker, its replacement, a connection to a peer or the reload of a file has failed. "mpreg top" shows why.
+      - eval_time: 8m
+        alertname: MpregNearLimit
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, instance: a, kind: limit, subject: memory}
+            exp_annotations:
+              summary: 'a is near its limit of memory'
+              description: Look for a leak, add nodes, or raise the limit. "mpreg top" shows the figures.
+
+  - name: equal halves, which have forgotten each other
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_ready{job="mpreg", instance="a"}', values: 1x20}
+      - {series: 'mpreg_ready{job="mpreg", instance="b"}', values: 1x20}
+      - {series: 'mpreg_members{job="mpreg", instance="a", state="alive"}', values: 1x20}
+      - {series: 'mpreg_members{job="mpreg", instance="b", state="alive"}', values: 1x20}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: MpregClusterDivided
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mpreg}
+            exp_annotations:
+              summary: 'Nodes of mpreg disagree about the member list'
+              description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
+
+  - name: models of two sizes, a few errors of the application, and a repaired crash loop
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_function_locs_hash{job="mpreg", instance="a", function="f"}', values: 7x40}
+      - {series: 'mpreg_function_locs_hash{job="mpreg", instance="b", function="f"}', values: 8x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="0.01"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="+Inf"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="local", le="1"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="local", le="+Inf"}', values: 0+100x40}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+92x40}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="failed"}', values: 0+8x40}
+      - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="w.py", slot="0"}', values: 0x19 5x20}
+      - {series: 'mpreg_worker_crashes_total{job="mpreg", instance="a", command="w.py", slot="0"}', values: 0x19 5x20}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 15m, exp_samples: []}

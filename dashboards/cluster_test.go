@@ -59,7 +59,7 @@ func (c *cluster) register(t *testing.T, i int, s *mpreg.Server) {
 			<-time.After(time.Duration(c.slow.Load()))
 		}
 		return x
-	}, s.Name())
+	})
 	var reads atomic.Int64 // per node, so that the slow calls cannot all land on one node
 	add("read", mpreg.Func(func() {
 		if reads.Add(1)%10 == 0 {
@@ -102,7 +102,7 @@ func (c *cluster) load(t *testing.T) {
 	}
 	for _, node := range c.nodes { // if the cluster could choose, it would avoid a slow node
 		for range 4 { // the alert needs enough calls even when they are slow
-			call(100*time.Millisecond, "work", []any{1}, mpreg.At(node.Name()))
+			call(100*time.Millisecond, "work", []any{1}, mpreg.OnNode(node.Name()))
 		}
 	}
 	for range 5 { // two run and two wait

@@ -34,6 +34,10 @@ tests:
       - {series: 'mpreg_member_recent_crashes{job="mpreg", instance="a", member="c"}', values: _x23 1x19 stale}
       - {series: 'mpreg_worker_recent_crashes{job="mpreg", instance="a", command="python3 w.py", slot="0"}', values: 0x10 stale _ 0x57}
       - {series: 'mpreg_certificate_due_timestamp_seconds{job="mpreg", instance="a", certificate="node"}', values: 30326400x10 stale _ 30326400x57}
+      - {series: 'mpreg_worker_crashes_total{job="mpreg", instance="a", command="python3 w.py", slot="0"}', values: 0x10 stale _ 0x57}
+      - {series: 'mpreg_worker_running{job="mpreg", instance="a", command="python3 w.py", slot="0"}', values: 1x10 stale _ 0x1 1x55}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="down", subject="ws://b"}', values: _x17 1x2 stale}
+      - {series: 'mpreg_function_locs_hash{job="mpreg", instance="a", function="solo"}', values: 7x10 stale _ 7x57}
       # Node b
       - {series: 'up{job="mpreg", instance="b"}', values: 1x16 0x1 1x51}
       - {series: 'mpreg_ready{job="mpreg", instance="b"}', values: 1x15 0 stale _ 0x1 1x49}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/diagnosis"
+	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -27,12 +28,12 @@ func rule(t *testing.T, name string) string {
 func TestThresholds(t *testing.T) {
 	crashes, minutes := diagnosis.CrashLoopCrashes, diagnosis.CrashLoopWindow.Minutes()
 	for name, parts := range map[string][]string{
-		"MpregCallsFail":              {fmt.Sprintf(">= %v ", diagnosis.ErrorShare), "severity: warning"},
+		"MpregCallsFail":              {fmt.Sprintf(">= %v ", diagnosis.ErrorShare), fmt.Sprintf("> %v ", diagnosis.ApplicationErrorShare), "severity: warning"},
 		"MpregFunctionFails":          {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare), "severity: critical"},
 		"MpregFunctionFailsOnOneNode": {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare)},
 		"MpregFunctionSlowOnOneNode": {
-			fmt.Sprintf(" %v * min ", diagnosis.SlowFactor),
-			fmt.Sprintf(" %v + min ", diagnosis.SlowMargin.Seconds()),
+			fmt.Sprintf(" %v * min ", health.SlowFactor),
+			fmt.Sprintf(" %v + min ", health.SlowMargin.Seconds()),
 		},
 		"MpregWorkerCrashLoop": {
 			fmt.Sprintf("sum by (job, instance, command) (mpreg_worker_recent_crashes) >= %v ", crashes),

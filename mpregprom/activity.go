@@ -1,6 +1,7 @@
 package mpregprom
 
 import (
+	"hash/crc32"
 	"strings"
 	"sync"
 
@@ -18,6 +19,8 @@ var (
 		"Calls that are running or queued on this node.", []string{"function"}, nil)
 	oldestDesc = prometheus.NewDesc("mpreg_oldest_call_seconds",
 		"Age of the oldest call that is running or queued on this node.", []string{"function"}, nil)
+	locsDesc = prometheus.NewDesc("mpreg_function_locs_hash",
+		"Hash of the locs at which the function has run on this node. Nodes with equal values do the same work.", []string{"function"}, nil)
 	lostDesc = prometheus.NewDesc("mpreg_lost_providers",
 		"Shards and registrations whose last provider is gone.", []string{"function", "reason"}, nil)
 )
@@ -55,12 +58,12 @@ func (c *errorCounts) addIncrease(before, now errorCounts) {
 
 // totals are the figures of one value of the function label.
 type totals struct {
-	errors          errorCounts
-	running, oldest float64
+	errors                errorCounts
+	running, oldest, locs float64
 }
 
 func (*activity) describe(to chan<- *prometheus.Desc) {
-	for _, desc := range []*prometheus.Desc{errorsDesc, partialDesc, runningDesc, oldestDesc, lostDesc} {
+	for _, desc := range []*prometheus.Desc{errorsDesc, partialDesc, runningDesc, oldestDesc, locsDesc, lostDesc} {
 		to <- desc
 	}
 }
@@ -74,6 +77,9 @@ func (c *activity) collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(partialDesc, counter, float64(t.errors[len(errorKinds)]), name)
 		to <- prometheus.MustNewConstMetric(runningDesc, gauge, t.running, name)
 		to <- prometheus.MustNewConstMetric(oldestDesc, gauge, t.oldest, name)
+		if t.locs > 0 {
+			to <- prometheus.MustNewConstMetric(locsDesc, gauge, t.locs, name)
+		}
 	}
 	for labels, n := range c.lost(list) {
 		to <- prometheus.MustNewConstMetric(lostDesc, gauge, n, labels[:]...)
@@ -123,6 +129,9 @@ func (c *activity) sum(list []*mpreg.Activity, unknownErrors errorCounts) map[st
 		t.errors.addIncrease(errorCounts{}, errorsOf(a))
 		t.running += float64(a.Running)
 		t.oldest = max(t.oldest, a.OldestMS/1000)
+		if len(a.Took) > 0 {
+			t.locs += float64(crc32.ChecksumIEEE([]byte(strings.Join(a.Locs, "\x00"))))
+		}
 		sums[name] = t
 	}
 	return sums

@@ -2,6 +2,7 @@ package mpregprom
 
 import (
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,6 +22,8 @@ var (
 		"Identity and version of the node. The value is always 1.", []string{"node", "node_id", "cluster_id", "version"}, nil)
 	buildDesc = prometheus.NewDesc("mpreg_build_info",
 		"Version of the node's program. The value is always 1.", []string{"version"}, nil)
+	symptomDesc = prometheus.NewDesc("mpreg_symptoms",
+		"What the node finds wrong with itself.", []string{"kind", "subject"}, nil)
 )
 
 // reading defines one metric derived from [mpreg.Status].
@@ -148,6 +151,7 @@ func (c *condition) describe(to chan<- *prometheus.Desc) {
 	}
 	to <- infoDesc
 	to <- buildDesc
+	to <- symptomDesc
 	describeMembers(to)
 	describeWorkers(to)
 }
@@ -165,6 +169,7 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 	}
 	collectMembers(to, members)
 	collectWorkers(to, s.Workers)
+	collectSymptoms(to, s.Symptoms)
 	for i := range readings {
 		r, v := &readings[i], readings[i].read(&s)
 		if r.label == "function" {
@@ -181,6 +186,16 @@ func (c *condition) collect(to chan<- prometheus.Metric) {
 				to <- prometheus.MustNewConstMetric(c.descs[i], r.kind, n, labels...)
 			}
 		}
+	}
+}
+
+func collectSymptoms(to chan<- prometheus.Metric, symptoms []mpreg.Symptom) {
+	counts := make(map[[2]string]float64)
+	for i := range symptoms {
+		counts[[2]string{symptoms[i].Kind, strings.ToValidUTF8(symptoms[i].Subject, "\uFFFD")}]++
+	}
+	for labels, n := range counts {
+		to <- prometheus.MustNewConstMetric(symptomDesc, gauge, n, labels[:]...)
 	}
 }
 

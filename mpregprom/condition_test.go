@@ -50,6 +50,7 @@ func TestCondition(t *testing.T) {
 			}
 		}
 		want := []string{
+			"function_locs_hash{a} 1.693789385e+09",
 			"ignoring_calls{a} 1", "ignoring_calls{other} 2", "links{client} 1", "links{node} 1",
 			"lost_providers{a died} 1", "lost_providers{other died} 2", "member_recent_crashes{node-2} 1", "members{alive} 2", "members{dead} 1",
 			"ready 1", "requests_in_flight 3", "retry_budget 100", "running_calls{a} 1", "running_calls{other} 2",

@@ -3,6 +3,7 @@ package page_test
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -45,7 +46,14 @@ func postSample(t *testing.T, s *mpreg.Server, token string, body io.Reader) *ht
 }
 
 func TestProblemsEndpoint(t *testing.T) {
-	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret")))
+	s := nodetest.NewServer(t, mpreg.Config{},
+		mpreg.WithAuthenticator(mpreg.AnyOf(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret"), mpreg.TokenHolder(mpreg.Identity{Name: "guest"}, "guest"))),
+		mpreg.WithEntryAuthorizer(func(ctx context.Context, _ *mpreg.Invocation) error {
+			if mpreg.InfoFromContext(ctx).Identity.Name == "guest" {
+				return mpreg.PermissionDenied
+			}
+			return nil
+		}))
 	page.Add(s)
 	nodetest.Run(t, s)
 	many := func(n int, element string) string { return "[" + strings.Repeat(element+",", n) + element + "]" }
@@ -54,15 +62,17 @@ func TestProblemsEndpoint(t *testing.T) {
 		status        int
 		want          string
 	}{
-		"a problem":              {"secret", deadNode, http.StatusOK, `"title":"Node a is dead"`},
-		"no token":               {"", deadNode, http.StatusUnauthorized, ""},
-		"a wrong token":          {"guess", deadNode, http.StatusUnauthorized, ""},
-		"invalid JSON":           {"secret", `{"nodes":[7]}`, http.StatusBadRequest, "invalid sample"},
-		"a long name":            {"secret", strings.Replace(deadNode, `"a"`, `"`+strings.Repeat("a", 5000)+`"`, 1), http.StatusOK, "Node " + strings.Repeat("a", 1024) + " is"},
-		"many bytes":             {"secret", deadNode + strings.Repeat(" ", 16<<20), http.StatusRequestEntityTooLarge, "use mpreg top"},
-		"many nodes":             {"secret", `{"nodes":` + many(2000, "{}") + `}`, http.StatusRequestEntityTooLarge, ""},
-		"many values":            {"secret", `{"nodes":[{"activity":` + many(500_000, "0") + `}]}`, http.StatusRequestEntityTooLarge, ""},
-		"many histogram buckets": {"secret", `{"nodes":[{"activity":[{"took":` + many(500_000, "0") + `}]}]}`, http.StatusOK, "{}"},
+		"a problem":        {"secret", deadNode, http.StatusOK, `"title":"Node a is dead"`},
+		"no token":         {"", deadNode, http.StatusUnauthorized, ""},
+		"a wrong token":    {"guess", deadNode, http.StatusUnauthorized, ""},
+		"invalid JSON":     {"secret", `{"nodes":[7]}`, http.StatusBadRequest, "invalid sample"},
+		"a long name":      {"secret", strings.Replace(deadNode, `"a"`, `"`+strings.Repeat("a", 5000)+`"`, 1), http.StatusOK, "Node " + strings.Repeat("a", 1024) + " is"},
+		"many bytes":       {"secret", deadNode + strings.Repeat(" ", 16<<20), http.StatusRequestEntityTooLarge, "use mpreg top"},
+		"many nodes":       {"secret", `{"nodes":` + many(2000, "{}") + `}`, http.StatusRequestEntityTooLarge, ""},
+		"many values":      {"secret", `{"nodes":[{"activity":` + many(500_000, "0") + `}]}`, http.StatusRequestEntityTooLarge, ""},
+		"many histograms":  {"secret", `{"nodes":[{"activity":` + many(20_000, `{"took":`+many(33, "0")+`}`) + `}]}`, http.StatusOK, "{}"},
+		"a long histogram": {"secret", `{"nodes":[{"activity":[{"took":` + many(500_000, "0") + `}]}]}`, http.StatusRequestEntityTooLarge, ""},
+		"no permission":    {"guest", deadNode, http.StatusForbidden, ""},
 	} {
 		got := postSample(t, s, test.token, zipped(t, test.sample))
 		if got.Code != test.status || !strings.Contains(got.Body.String(), test.want) {

@@ -82,8 +82,8 @@ func TestFigures(t *testing.T) {
 		},
 		"shards of one registration": func(b *browser) {
 			b.script(`const shard = (loc, bucket) => ({name: "f", locs: [loc], took: took(20, bucket)});
-				start("a", [{name: "f", locs: ["s=1", "s=2"], took: took(40), shards: [shard("s=1", 11), shard("s=2", 19)]}]);`)
-			b.await(cells("#functions", "2 shards", "Calls/s"), "20")
+				start("a", [{name: "f", locs: ["s=1", "s=2", "s=3"], took: took(60), shards: [shard("s=1", 11), shard("s=2", 19), shard("s=3", 11)]}]);`)
+			b.await(cells("#functions", "3 shards", "Calls/s"), "30")
 			b.await(cells("#functions", "s=2 a", "Calls/s", "Median"), "10 | 393 ms")
 			b.sees("#problems", "f is slow at s=2 on a")
 		},

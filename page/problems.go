@@ -18,7 +18,7 @@ const (
 )
 
 // A diagnoser serves POST /page/problems. The UI sends what it has read from the nodes, and gets the problems in it.
-// The node makes no call and keeps nothing, so the response holds only what the caller's token could read.
+// The node adds nothing to it, so the response holds only what the caller's token could read.
 type diagnoser struct {
 	server *mpreg.Server
 	slots  chan struct{}
@@ -29,8 +29,7 @@ func newDiagnoser(s *mpreg.Server) *diagnoser {
 }
 
 func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// Only callers may use the node's CPU. Server.Handle would also require a permission that tokens for the UI lack.
-	if _, err := d.server.ClientFor(r); err != nil {
+	if err := d.authorize(r); err != nil {
 		reject(w, err)
 		return
 	}
@@ -55,6 +54,19 @@ func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	_ = json.NewEncoder(w).Encode(response) // fails if the caller is gone
+}
+
+// authorize lets only those use the node's memory who can have a sample, which starts with the list of members. Server.Handle
+// would require a permission that tokens for the UI lack.
+func (d *diagnoser) authorize(r *http.Request) error {
+	client, err := d.server.ClientFor(r)
+	if err != nil {
+		return err
+	}
+	if _, err := client.Call(r.Context(), "mpreg.peers"); errors.Is(err, mpreg.PermissionDenied) {
+		return err
+	}
+	return nil
 }
 
 // A report is the response of the endpoint. The UI answers its questions in the next sample.

@@ -9,6 +9,7 @@ import (
 	"io"
 
 	"github.com/mpreg/mpreg/internal/diagnosis"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // The limits of a sample. They allow about 30,000 registrations.
@@ -58,10 +59,14 @@ func decodeSample(text []byte) (*diagnosis.Sample, error) {
 	return sample, nil
 }
 
-// countValues returns an upper bound of the values in JSON text, apart from the counts in histograms, which are cheap.
+// countValues returns an upper bound of the values in JSON text, apart from the counts in histograms, which are cheap if
+// there are no more than a node sends.
 func countValues(text []byte) (n int) {
 	for part := range bytes.SplitSeq(text, []byte(`"took":[`)) {
-		part = bytes.TrimLeft(part, "0123456789,")
+		rest := bytes.TrimLeft(part, "0123456789,")
+		if bytes.Count(part[:len(part)-len(rest)], []byte(",")) < health.Buckets {
+			part = rest
+		}
 		n += 1 + bytes.Count(part, []byte(",")) + bytes.Count(part, []byte("["))
 	}
 	return n

@@ -18,14 +18,17 @@ import (
 	"github.com/mpreg/mpreg/internal/health"
 )
 
-type doctorCommand struct{ target }
+type doctorCommand struct {
+	target
+	FailOn string `enum:"checks,critical,warning" default:"checks" help:"What makes the exit status 3: checks, or also critical problems, or also those with a warning."`
+}
 
 // errUnwell ends a command that has printed itself what does not work.
 var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that is not ready or a certificate that expires soon. Neither is a failure. Nor are the cluster's problems, which doctor then lists as mpreg top does. --timeout applies to each check. The exit status is 3 if any check fails.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that is not ready or a certificate that expires soon. Neither is a failure. Nor are the cluster's problems, which doctor then lists as mpreg top does, unless --fail-on says so. --timeout applies to each check. The exit status is 3 if any check fails.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`
@@ -83,10 +86,16 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 	if err := c.show(std, all); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(all, func(d checkup) bool { return d.failed() }) {
+	if slices.ContainsFunc(all, func(d checkup) bool { return d.failed() || c.failsOn(&d) }) {
 		return errUnwell
 	}
 	return nil
+}
+
+// failsOn reports whether the cluster has a problem that --fail-on selects, or may have one.
+func (c *doctorCommand) failsOn(d *checkup) bool {
+	selected := func(p symptom) bool { return p.Severity == "critical" || p.Severity == c.FailOn }
+	return c.FailOn != "checks" && (d.ProblemsMissing != "" || slices.ContainsFunc(d.Problems, selected))
 }
 
 func (d *checkup) failed() bool {

@@ -21,7 +21,7 @@ type symptom struct {
 	detail string
 }
 
-// kindNames has the kinds in JSON. Scripts rely on the released ones, which are coarser than those of the rules.
+// kindNames has the kinds in JSON, where they differ. Scripts rely on the released ones, which are coarser than those of the rules.
 var kindNames = map[diagnosis.Kind]string{
 	diagnosis.Dead: "node", diagnosis.Suspect: "node", diagnosis.NotResponding: "node",
 	diagnosis.Failing: "errors", diagnosis.Unroutable: "errors", diagnosis.TimedOut: "errors",
@@ -37,7 +37,7 @@ func symptomsOf(sample *diagnosis.Sample) []symptom {
 	list := []symptom{}
 	for _, found := range diagnosis.Diagnose(sample) {
 		p := symptom{
-			Kind: kindNames[found.Kind], Severity: found.Severity(), Function: found.Function, Nodes: found.Nodes,
+			Kind: cmp.Or(kindNames[found.Kind], string(found.Kind)), Severity: found.Severity(), Function: found.Function, Nodes: found.Nodes,
 			Title: found.Title, Text: found.Title + ". " + found.Detail, Message: found.Message, detail: found.Detail,
 		}
 		if p.Kind == "errors" {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,4 +60,21 @@ func TestDoctorListsProblems(t *testing.T) {
 	doctor(`ok +cluster +no problems found\n$`)
 	execute(t.Context(), "", "call", "--url", url, "pay")
 	doctor(`warn +cluster +recent: pay had errors\n +The latest was .*\n +card\\x1b refused\n$`)
+	if got := execute(t.Context(), "", "doctor", "--url", url, "--fail-on", "warning"); got.status != exitOK {
+		t.Errorf("an earlier error fails a script: %+v", got)
+	}
+}
+
+func TestDoctorFailsOnProblems(t *testing.T) {
+	for severity, want := range map[string]string{"critical": "critical warning", "warning": "warning", "recent": ""} {
+		var got []string
+		for _, level := range []string{"checks", "critical", "warning"} {
+			if (&doctorCommand{FailOn: level}).failsOn(&checkup{Problems: []symptom{{Severity: severity}}}) {
+				got = append(got, level)
+			}
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("a problem of severity %s fails with --fail-on %q, want %q", severity, got, want)
+		}
+	}
 }

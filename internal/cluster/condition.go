@@ -15,6 +15,7 @@ type condition struct {
 
 	peersAlive atomic.Int64
 	whole      int64 // peersAlive when the cluster was last complete
+	forgotten  bool  // it is incomplete, although no failed member is listed any more
 }
 
 // Alone is like [Cluster.Isolated], but may be out of date.
@@ -65,6 +66,7 @@ func (c *Cluster) countFailures() {
 	if !incomplete {
 		s.whole = peers
 	}
+	s.forgotten = incomplete && count == 0
 	s.incomplete.Store(incomplete)
 	s.outnumbered.Store(2*count > len(failed))
 	s.peersAlive.Store(peers)
@@ -80,4 +82,16 @@ func (c *Cluster) HasPeerWith(resources []string) bool {
 		}
 	}
 	return false
+}
+
+// Shrunk returns the number of nodes that this one reaches, and how many there were before some were lost and then forgotten.
+// Lost members that are still listed do not count as missing.
+func (c *Cluster) Shrunk() (alive, whole int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.condition
+	if !s.forgotten {
+		return 0, 0
+	}
+	return 1 + int(s.peersAlive.Load()), 1 + int(s.whole)
 }

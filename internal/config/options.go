@@ -44,6 +44,21 @@ type ServerOptions struct {
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
 }
 
+// StaleFiles names the kinds of files whose current contents are not fully in effect.
+func (o *ServerOptions) StaleFiles(log *slog.Logger) (names []string) {
+	check := func(name string, source any) {
+		if s, ok := source.(interface{ Stale(*slog.Logger) bool }); ok && s.Stale(log) {
+			names = append(names, name)
+		}
+	}
+	check("access file", o.ListFilter)
+	check("TLS files", o.tls)
+	if o.tokens != nil {
+		check("token file", o.tokens)
+	}
+	return names
+}
+
 // HasCustomAuthorizer reports whether application code authorizes calls.
 func (o *ServerOptions) HasCustomAuthorizer() bool {
 	return o.Authorize != nil || o.AuthorizeEntry != nil && o.EntryPolicy == nil

@@ -72,3 +72,8 @@ func (e *RecentError) isTimeout() bool { return e.Code == mpreg.DeadlineExceeded
 func (e *RecentError) isUnroutable() bool {
 	return e.Code == mpreg.NotFound || e.Code == mpreg.Unavailable
 }
+
+// isFault reports whether the error has a code that stands for trouble, and not for an answer.
+func (e *RecentError) isFault() bool {
+	return e.Code == mpreg.Internal || e.Code == mpreg.Unavailable || e.Code == mpreg.ResourceExhausted || e.isTimeout()
+}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // Figures sum up the calls of some registrations or shards. Rates are per second.
@@ -12,23 +13,27 @@ type Figures struct {
 	Runs, Succeeded, Failures float64
 	Running                   int
 	Oldest                    time.Duration // of the running calls
-	Took                      Histogram
+	Took                      health.Histogram
 
 	// These are counted by the nodes that the callers contacted, after all retries. Errors includes the others.
 	Errors, Unroutable, Rejected, TimedOut, Partial float64
 
-	tookEver         Histogram // since the function was registered
-	unsuccessfulEver int64     // how many of those calls failed, were canceled or finished too late
+	seconds          float64          // that the rates cover, at most
+	tookEver         health.Histogram // since the function was registered
+	unsuccessfulEver int64            // how many of those calls failed, were canceled or finished too late
+	notRunEver       int64            // calls that were unroutable or rejected
 }
 
 // figuresOf returns the figures of an entry whose counters have grown in the given time.
 func figuresOf(now, grown *mpreg.Activity, seconds float64) Figures {
 	f := Figures{Running: now.Running, Oldest: milliseconds(now.OldestMS), tookEver: now.Took, unsuccessfulEver: now.Failed + now.Late}
+	f.notRunEver = now.Unroutable + now.Rejected
 	if seconds <= 0 {
 		return f
 	}
 	// A node reads its counters one by one, so a difference can be slightly negative.
 	perSecond := func(n int64) float64 { return float64(max(n, 0)) / seconds }
+	f.seconds = seconds
 	f.Took = grown.Took
 	f.Runs = perSecond(f.Took.Count())
 	f.Succeeded = perSecond(f.Took.Count() - grown.Failed - grown.Late)
@@ -50,14 +55,16 @@ func (f *Figures) Add(other *Figures) {
 	f.Failures += other.Failures
 	f.Running += other.Running
 	f.Oldest = max(f.Oldest, other.Oldest)
-	f.Took = f.Took.plus(other.Took)
+	f.Took = f.Took.Plus(other.Took)
 	f.Errors += other.Errors
 	f.Unroutable += other.Unroutable
 	f.Rejected += other.Rejected
 	f.TimedOut += other.TimedOut
 	f.Partial += other.Partial
-	f.tookEver = f.tookEver.plus(other.tookEver)
+	f.seconds = max(f.seconds, other.seconds)
+	f.tookEver = f.tookEver.Plus(other.tookEver)
 	f.unsuccessfulEver += other.unsuccessfulEver
+	f.notRunEver += other.notRunEver
 }
 
 // Calls returns the rate of calls as callers see them.
@@ -78,12 +85,19 @@ func (f *Figures) ownErrors() float64 {
 // failedShare returns the share of the runs that failed.
 func (f *Figures) failedShare() float64 { return share(f.Failures, f.Runs) }
 
+// failsOften reports whether more calls fail than the errors of a healthy application explain.
+func (f *Figures) failsOften() bool {
+	failed, all := max(f.Failures, f.ownErrors())*f.seconds, max(f.Runs, f.Calls())*f.seconds
+	mostlyFailed := 2*f.unsuccessfulEver > f.tookEver.Count()
+	return failed > ApplicationErrorShare*all+applicationErrorMargin || mostlyFailed
+}
+
 // usual returns the median of all calls, or 0 if most were unsuccessful: it may then be their timeout.
 func (f *Figures) usual() time.Duration {
 	if 2*f.unsuccessfulEver > f.tookEver.Count() {
 		return 0
 	}
-	return f.tookEver.median()
+	return f.tookEver.Median()
 }
 
 // share returns part as a fraction of whole, between 0 and 1.
@@ -100,6 +114,7 @@ type Entry struct {
 	Locs     []string
 	Figures  Figures
 	Loss     Loss
+	Callers  []string
 	Shards   []Entry
 }
 
@@ -113,7 +128,7 @@ func entries(activity, increase []mpreg.Activity, seconds float64) []Entry {
 		a := &activity[i]
 		grown := increases.counterpart(a)
 		list[i] = Entry{
-			Function: a.Name, Locs: a.Locs, Figures: figuresOf(a, grown, seconds),
+			Function: a.Name, Locs: a.Locs, Figures: figuresOf(a, grown, seconds), Callers: a.Callers,
 			Loss:   Loss{Cause: a.Lost, Node: a.LostNode, Age: milliseconds(a.LostMS)},
 			Shards: entries(a.Shards, grown.Shards, seconds),
 		}

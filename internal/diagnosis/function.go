@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // A group is the calls of a function or of a shard.
@@ -72,6 +73,8 @@ type function struct {
 	providers []provider
 	errors    []*RecentError      // newest first
 	described []mpreg.Description // if it was asked for
+	slowdowns []report
+	callers   []string // the functions that wait for it
 
 	byLocs map[string]*shard
 }
@@ -90,6 +93,7 @@ func (f *function) shard(locs []string) *shard {
 
 func (f *function) add(n *Node, e *Entry) {
 	f.count(n, &e.Figures)
+	f.callers = append(f.callers, e.Callers...)
 	parts := e.Shards
 	if len(parts) == 0 {
 		parts = []Entry{*e}
@@ -144,6 +148,12 @@ func functionsOf(s *Sample) []*function {
 		for k := range n.Member.Functions {
 			f := named(n.Member.Functions[k].Name)
 			f.providers = append(f.providers, provider{n, &n.Member.Functions[k]})
+		}
+	}
+	for _, r := range reportsOf(s) {
+		if r.aboutFunction() && r.Kind == health.Slow {
+			f := named(r.Subject)
+			f.slowdowns = append(f.slowdowns, r)
 		}
 	}
 	for _, e := range s.RecentErrors() {

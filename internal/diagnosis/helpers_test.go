@@ -73,6 +73,11 @@ func withErrors(n node, errors ...mpreg.RequestRecord) node {
 	return n
 }
 
+func withSymptoms(n node, symptoms ...mpreg.Symptom) node {
+	n.Status.Symptoms = symptoms
+	return n
+}
+
 func failure(function, on string, code mpreg.Code, message string, age time.Duration, locs ...string) mpreg.RequestRecord {
 	return mpreg.RequestRecord{Code: code, Error: &mpreg.ErrorRecord{Function: function, Locs: locs, Node: on, Message: message, Count: 1, Time: ago(age)}}
 }

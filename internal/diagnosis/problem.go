@@ -28,6 +28,9 @@ const (
 	NodeCrashLoop   Kind = "crash loop"
 	WorkerCrashLoop Kind = "worker crash loop"
 	Certificate     Kind = "certificate"
+	Refused         Kind = "refused"
+	Down            Kind = "down"
+	Limit           Kind = "limit"
 )
 
 // A Problem is something in a cluster that needs an operator's attention. Its texts quote names and messages, which
@@ -49,6 +52,7 @@ type Problem struct {
 	Quotes  bool   `json:"quotes,omitempty"`
 
 	latest time.Time // of the errors of a Recent problem
+	causes []string  // the slow functions that it may be an effect of
 }
 
 // Severity returns "critical", "warning", or "recent" for errors that may have stopped.
@@ -99,18 +103,22 @@ func Diagnose(s *Sample) []*Problem {
 		}
 	}
 	problems := nodeProblems(s, known) // first, because they may be the cause of the others
+	problems = append(problems, symptomProblems(s)...)
 	for _, f := range known {
 		problems = append(problems, f.problems(s)...)
 	}
 	problems = append(problems, unknownProblems(s, unknown)...)
 	problems = filter(problems, func(p *Problem) bool { return p != nil })
-	slices.SortStableFunc(problems, func(a, b *Problem) int { return cmp.Or(a.rank()-b.rank(), b.latest.Compare(a.latest)) })
+	explainEffects(problems, known)
+	slices.SortStableFunc(problems, func(a, b *Problem) int {
+		return cmp.Or(a.rank()-b.rank(), len(a.causes)-len(b.causes), b.latest.Compare(a.latest))
+	})
 	return problems
 }
 
 // problems applies the rules for functions. A rule that finds nothing returns nil.
 func (f *function) problems(s *Sample) []*Problem {
-	errors := append(f.noProvider(), f.unroutable(), f.failing(), f.timedOut(), f.rejected())
+	errors := append(f.noProvider(), f.unroutable(), f.failing(s), f.timedOut(), f.rejected())
 	if cmp.Or(errors...) == nil {
 		errors = append(errors, f.earlierErrors(s))
 	}
@@ -136,19 +144,23 @@ func (f *function) problem(found *finding) *Problem {
 	}
 	p.Title = FunctionLabel(f.name) + " " + found.predicate + after("at", labels(found.shards)) + after("on", p.Nodes)
 	if p.Quotes = found.quotes != nil; p.Quotes {
-		p.Message = f.latestMessage(found)
+		f.quoteLatest(found, p)
 	}
 	return p
 }
 
 func (f *function) key(kind Kind) string { return string(kind) + ": " + f.name }
 
-func (f *function) latestMessage(found *finding) string {
+// quoteLatest adds to p the latest error that belongs to it, if there is one.
+func (f *function) quoteLatest(found *finding, p *Problem) {
 	shards := newShardSet(found.shards)
 	for _, e := range f.errors {
 		if found.quotes(e) && shards.matches(e.Locs) {
-			return e.Message
+			p.Message = e.Message
+			if e.Caller != "" {
+				p.Detail += " The latest caller was " + e.Caller + "."
+			}
+			return
 		}
 	}
-	return ""
 }

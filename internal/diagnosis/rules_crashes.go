@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // nodeCrashLoop finds the nodes that keep crashing, whether or not they are up at the moment.
@@ -22,8 +23,8 @@ func nodeCrashLoop(s *Sample, nodes []*Node) *Problem {
 	}
 	worst := slices.MaxFunc(nodes, func(a, b *Node) int { return cmp.Compare(crashes(a), crashes(b)) })
 	p := stateProblem(NodeCrashLoop, "in a crash loop", nodes)
-	p.Critical = true
-	p.Detail = fmt.Sprintf("%s crashed %d times in the last %s.", worst.Member.Name, crashes(worst), duration(CrashLoopWindow))
+	p.Critical = slices.ContainsFunc(nodes, func(n *Node) bool { return n.Status.UptimeSeconds < repairedAfter.Seconds() })
+	p.Detail = fmt.Sprintf("%s crashed %d times in the last %s.", worst.Member.Name, crashes(worst), health.Duration(CrashLoopWindow))
 	if worst.Status.UptimeSeconds > 0 {
 		p.Detail += " It has been up for " + age(milliseconds(1e3*worst.Status.UptimeSeconds)) + "."
 	}
@@ -75,17 +76,19 @@ func workerCrashLoops(s *Sample, nodes []*Node) []*Problem {
 
 func workerCrashLoop(s *Sample, command string, pools []*pool) *Problem {
 	var nodes []*Node
-	crashes := 0
+	crashes, down := 0, false
 	for _, p := range pools {
+		down = down || p.last.State != "running"
 		nodes = append(nodes, p.node)
 		crashes += p.crashes
 	}
 	last := slices.MaxFunc(pools, func(a, b *pool) int { return a.last.LastExitAt.Compare(b.last.LastExitAt) }).last
 	p := &Problem{
-		Key: string(WorkerCrashLoop) + ": " + command, Kind: WorkerCrashLoop, Critical: true,
-		Title: fmt.Sprintf("Worker %s is in a crash loop%s", command, after("on", nodeNames(nodes))),
+		Key: string(WorkerCrashLoop) + ": " + command, Kind: WorkerCrashLoop,
+		Critical: down || s.Time.Sub(last.LastExitAt) < repairedAfter,
+		Title:    fmt.Sprintf("Worker %s is in a crash loop%s", command, after("on", nodeNames(nodes))),
 		Detail: fmt.Sprintf("It crashed %d times in the last %s. Last exit, %s ago: %s.",
-			crashes, duration(CrashLoopWindow), age(s.Time.Sub(last.LastExitAt)), last.LastExit),
+			crashes, health.Duration(CrashLoopWindow), age(s.Time.Sub(last.LastExitAt)), last.LastExit),
 	}
 	return p.on(nodes...)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // noProvider returns a problem for each cause for which shards have lost their last provider.
@@ -87,13 +88,13 @@ func (f *function) unroutable() *Problem {
 	}
 	if f.total.Runs > 0 && f.provides(shards) { // the rates still cover the time before it returned
 		found.predicate, found.critical = "was unroutable", false
-		found.detail = fmt.Sprintf("It has a provider now. In the last %s, %s calls/s found none.", duration(RateWindow), rate(errors))
+		found.detail = fmt.Sprintf("It has a provider now. In the last %s, %s calls/s found none.", health.Duration(RateWindow), rate(errors))
 	}
 	return f.problem(found)
 }
 
 // failing finds errors of the function itself, even if retries hide them from callers.
-func (f *function) failing() *Problem {
+func (f *function) failing(s *Sample) *Problem {
 	all := &f.total
 	// Calls that time out, and on older nodes those with invalid arguments, also count as failures where they ran.
 	if all.ownErrors() == 0 && all.Failures <= 2*(all.TimedOut+all.Rejected) {
@@ -107,7 +108,7 @@ func (f *function) failing() *Problem {
 		worstShard = max(worstShard, s.total.failedShare())
 	}
 	worst := max(worstNode, worstShard, share(all.ownErrors(), all.Calls()))
-	if worst < ErrorShare {
+	if worst < ErrorShare || !f.hasFaults(s) && !f.failsOften() {
 		return nil
 	}
 	// Background errors elsewhere must not dilute the location.
@@ -123,6 +124,17 @@ func (f *function) failing() *Problem {
 			return !other && (len(names) == 0 || names[e.Node])
 		},
 	})
+}
+
+// hasFaults reports whether the function has recently had an error that it did not choose to return.
+func (f *function) hasFaults(s *Sample) bool {
+	return slices.ContainsFunc(f.errors, func(e *RecentError) bool { return e.isFault() && s.Time.Sub(e.Time) < RecentFor })
+}
+
+// failsOften is [Figures.failsOften] for the function, or any of its nodes or shards.
+func (f *function) failsOften() bool {
+	often := func(s *shard) bool { return s.total.failsOften() }
+	return f.total.failsOften() || len(f.nodesWhere((*Figures).failsOften)) > 0 || slices.ContainsFunc(f.shards, often)
 }
 
 func failedThere(worst float64, several bool) string {
@@ -185,11 +197,13 @@ func (f *function) callerErrors(errors func(*Figures) float64) *finding {
 }
 
 // earlierErrors reports the function's latest error. It may be too rare for the rates to show, or older than they are.
+// Those that it returns itself count only if most of its calls have failed.
 func (f *function) earlierErrors(s *Sample) *Problem {
-	if len(f.errors) == 0 || !s.isRecent(f.errors[0]) {
+	latest := slices.IndexFunc(f.errors, func(e *RecentError) bool { return e.isFault() || f.total.usual() == 0 || f.total.notRunEver > 0 })
+	if latest < 0 || !s.isRecent(f.errors[latest]) {
 		return nil
 	}
-	e := f.errors[0]
+	e := f.errors[latest]
 	p := recent(s, e, f.key(Failing), FunctionLabel(f.name)+" had errors")
 	p.Function = f.name
 	if len(e.Locs) > 0 {

@@ -14,24 +14,30 @@ func fails(failed, seen int64, locs ...string) activity {
 }
 
 func TestErrors(t *testing.T) {
+	panicked := failure("pay", "a", mpreg.Internal, "panicked", 0)
 	check(t, map[string]scenario{
-		"below the threshold": {[]node{alive("a", fails(9, 9))}, nil},
+		"below the threshold": {[]node{withErrors(alive("a", fails(9, 9)), panicked)}, []string{"recent: pay had errors. The latest was 1.0 s ago on a. [panicked]"}},
 		"at the threshold": {
-			[]node{alive("a", fails(10, 10))},
-			[]string{"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls."},
+			[]node{withErrors(alive("a", fails(10, 10)), panicked)},
+			[]string{"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls. [panicked]"},
+		},
+		"a few errors of the application": {[]node{withErrors(alive("a", fails(100, 100)), failure("pay", "a", mpreg.NotFound, "no such card", 0))}, nil},
+		"one of them in a short sample": {
+			[]node{with(alive("a", fails(30, 30)), func(n *node) { n.Increase = []activity{{Name: "pay", Took: took(2, us12), Failed: 1, Errors: 1}} })},
+			nil,
 		},
 		"at the critical threshold, hidden by retries": {
 			[]node{alive("a", fails(250, 0)), alive("b", fails(20, 0))},
 			[]string{"critical: pay fails on a. 25% of the calls there fail. Callers do not see these errors."},
 		},
 		"one shard": {
-			[]node{alive("a", fails(0, 0, "s=1"), fails(100, 100, "s=2"))},
-			[]string{"warning: pay fails at s=2 on a. 10% of the calls there fail. Callers see 100 errors/s, 5% of all its calls."},
+			[]node{alive("a", fails(0, 0, "s=1"), fails(120, 120, "s=2"))},
+			[]string{"warning: pay fails at s=2 on a. 12% of the calls there fail. Callers see 120 errors/s, 6% of all its calls."},
 		},
 		"cancellations": {[]node{alive("a", activity{Name: "pay", Took: took(10, us12), Failed: 10, Canceled: 10})}, nil},
 		"an older node, which does not count its callers' errors": {
-			[]node{with(alive("a", fails(100, 0)), func(n *node) { n.Status.CPUs = 0 })},
-			[]string{"warning: pay fails on a. 10% of the calls there fail. Callers see 100 errors/s, 10% of all its calls."},
+			[]node{with(alive("a", fails(120, 0)), func(n *node) { n.Status.CPUs = 0 })},
+			[]string{"warning: pay fails on a. 12% of the calls there fail. Callers see 120 errors/s, 12% of all its calls."},
 		},
 		"several kinds, each with its own message": {
 			[]node{
@@ -113,9 +119,9 @@ func TestUnknownFunctions(t *testing.T) {
 	junk := func(name string) activity { return activity{Name: name, Errors: 1, Unroutable: 1, Unknown: name != ""} }
 	check(t, map[string]scenario{
 		"many names share the last entry": {
-			[]node{alive("a", junk(""), junk("j1"), junk("j2"), junk("j3"), junk("j4"), junk("j5"), fails(10, 10))},
+			[]node{alive("a", junk(""), junk("j1"), junk("j2"), junk("j3"), junk("j4"), junk("j5"), fails(120, 120))},
 			[]string{
-				"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls.",
+				"warning: pay fails on a. 12% of the calls there fail. Callers see 120 errors/s, 12% of all its calls.",
 				"warning: Calls to unknown functions. 6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.",
 			},
 		},
@@ -134,13 +140,14 @@ func TestEarlierErrors(t *testing.T) {
 	pay := ran("pay", 10, us12)
 	check(t, map[string]scenario{
 		"a recent one": {
-			[]node{withErrors(alive("a", pay), failure("pay", "a", 2001, "card refused", diagnosis.RecentFor-time.Second))},
-			[]string{"recent: pay had errors. The latest was 4 min ago on a. [card refused]"},
+			[]node{withErrors(alive("a", pay), failure("pay", "a", mpreg.Internal, "panicked", diagnosis.RecentFor-time.Second))},
+			[]string{"recent: pay had errors. The latest was 4 min ago on a. [panicked]"},
 		},
-		"an old one": {[]node{withErrors(alive("a", pay), failure("pay", "a", 2001, "card refused", diagnosis.RecentFor))}, nil},
+		"an old one": {[]node{withErrors(alive("a", pay), failure("pay", "a", mpreg.Internal, "panicked", diagnosis.RecentFor))}, nil},
 		"no provider, which is not the fault of the node that looked for one": {
 			[]node{
-				withErrors(alive("a", ran("search", 10, us12, "s=6")), failure("search", "a", mpreg.NotFound, "no provider", 2*time.Minute, "s=5")),
+				withErrors(idle("a", ran("search", 10, us12, "s=6"), activity{Name: "search", Locs: []string{"s=5"}, Errors: 1, Unroutable: 1}),
+					failure("search", "a", mpreg.NotFound, "no provider", 2*time.Minute, "s=5")),
 				alive("b", ran("search", 10, us12, "s=5")),
 			},
 			[]string{"recent: search had errors. The latest was 2 min ago at s=5. [no provider]"},

@@ -1,20 +1,27 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
 )
 
-// hung finds calls that have run for much longer than is usual.
+// hung finds calls that have run for much longer than is usual at the function's slowest shard.
 func (f *function) hung() *Problem {
 	usual := f.total.usual()
-	limit := max(HungAfter, HungFactor*usual)
-	if f.total.Oldest < limit {
+	for _, s := range f.shards {
+		if s.total.Running > 0 {
+			usual = max(usual, s.total.usual())
+		}
+	}
+	old := func(x *Figures) bool { return health.IsHung(x.Oldest, usual) }
+	if !old(&f.total) {
 		return nil
 	}
-	old := func(x *Figures) bool { return x.Oldest >= limit }
 	nodes := f.nodesWhere(old)
 	running := 0
 	for _, n := range nodes {
@@ -22,55 +29,87 @@ func (f *function) hung() *Problem {
 	}
 	comparison := "None has finished yet."
 	if usual > 0 {
-		comparison = "A call usually takes " + duration(usual) + "."
+		comparison = "A call usually takes " + health.Duration(usual) + "."
 	} else if f.total.unsuccessfulEver > 0 {
 		comparison = "Most earlier calls did not succeed."
 	}
 	return f.problem(&finding{
 		kind: LongRunning, predicate: "may be hung", shards: f.affectedShards(old), nodes: nodes,
-		detail: fmt.Sprintf("%s running there, the oldest for %s. %s", count(running, "call"), duration(f.total.Oldest), comparison),
+		detail: fmt.Sprintf("%s running there, the oldest for %s. %s", count(running, "call"), health.Duration(f.total.Oldest), comparison),
 	})
 }
 
-// slow finds shards, or else nodes, that are much slower than the rest. If no call has finished recently, it
-// compares all earlier calls.
+// slow finds shards or nodes that are much slower than the rest, or else than they used to be.
 func (f *function) slow() *Problem {
+	if found := cmp.Or(f.slowShards(), f.slowNodes(), f.slowerThanBefore()); found != nil {
+		return f.problem(found)
+	}
+	return nil
+}
+
+// slowShards compares shards only if most are alike. Otherwise they do different work, as models of several sizes do.
+func (f *function) slowShards() *finding {
 	c := comparison{idle: f.total.Runs == 0}
 	byShard := make([]*Figures, len(f.shards))
 	for i, s := range f.shards {
 		byShard[i] = &s.total
 	}
-	found := &finding{kind: Slow, predicate: "is slow"}
-	elsewhere := "at its other locs"
-	switch {
-	case c.compare(byShard):
-		found.shards = f.shardsWhere(func(s *shard) bool { return c.isSlow(&s.total) })
-		for _, s := range found.shards {
-			found.nodes = append(found.nodes, s.nodesWhere(func(x *Figures) bool { return c.median(x) > 0 })...)
-		}
-	case c.compare(slices.Collect(maps.Values(f.onNode))):
-		found.nodes = f.nodesWhere(c.isSlow)
-		elsewhere = "on its other nodes"
-	default:
+	if !c.compare(byShard) || !c.mostAlike {
 		return nil
 	}
-	found.detail = c.describe(elsewhere)
-	return f.problem(found)
+	found := &finding{kind: Slow, predicate: "is slow", detail: c.describe("at its other locs")}
+	found.shards = f.shardsWhere(func(s *shard) bool { return c.isSlow(&s.total) })
+	for _, s := range found.shards {
+		found.nodes = append(found.nodes, s.nodesWhere(func(x *Figures) bool { return c.median(x) > 0 })...)
+	}
+	return found
 }
 
-// A comparison finds the slow ones among the shards or the nodes of a function.
+// slowNodes compares the nodes of each shard.
+func (f *function) slowNodes() *finding {
+	found := &finding{kind: Slow, predicate: "is slow"}
+	for _, s := range f.shards {
+		if c := (comparison{idle: s.total.Runs == 0}); c.compare(slices.Collect(maps.Values(s.onNode))) {
+			found.shards = append(found.shards, s)
+			found.nodes = append(found.nodes, s.nodesWhere(c.isSlow)...)
+			found.detail = cmp.Or(found.detail, c.describe("on its other nodes"))
+		}
+	}
+	if len(found.nodes) == 0 {
+		return nil
+	}
+	return found
+}
+
+func (f *function) slowerThanBefore() *finding {
+	if len(f.slowdowns) == 0 {
+		return nil
+	}
+	found := &finding{kind: Slow, predicate: "is slower than before", detail: f.slowdowns[0].Detail}
+	slow := make(map[string]bool)
+	for _, r := range f.slowdowns {
+		found.nodes = append(found.nodes, r.node)
+		slow[Key("", r.Locs)] = true
+	}
+	found.shards = f.shardsWhere(func(s *shard) bool { return slow[Key("", s.locs)] })
+	return found
+}
+
+// A comparison finds the slow ones among the shards or the nodes of a function. If no call has finished recently, it
+// compares all earlier calls.
 type comparison struct {
 	idle bool // it judges by all earlier calls
 
 	typical, slowest time.Duration // medians
 	slow             int
+	mostAlike        bool // most medians are close to the typical one
 }
 
 func (c *comparison) median(x *Figures) time.Duration {
 	if c.idle {
-		return x.tookEver.median()
+		return x.tookEver.Median()
 	}
-	return x.Took.median()
+	return x.Took.Median()
 }
 
 // compare reports whether any of the figures are slow.
@@ -87,6 +126,10 @@ func (c *comparison) compare(all []*Figures) bool {
 	}
 	slices.Sort(medians)
 	c.typical = medians[(len(medians)-1)/2]
+	alike := filter(medians, func(d time.Duration) bool {
+		return (d - c.typical).Abs() <= max(min(d, c.typical), health.SlowMargin/2)
+	})
+	c.mostAlike = 2*len(alike) > len(medians)
 	for _, x := range filter(all, c.isSlow) {
 		c.slow++
 		c.slowest = max(c.slowest, c.median(x))
@@ -95,17 +138,16 @@ func (c *comparison) compare(all []*Figures) bool {
 }
 
 func (c *comparison) isSlow(x *Figures) bool {
-	limit := max(SlowFactor*c.typical, c.typical+SlowMargin)
 	median := c.median(x)
 	switch {
-	case median < limit:
+	case !health.IsSlow(median, c.typical):
 		return false
-	case x.tookEver.Count() >= SlowCalls && x.tookEver.fastest() > limit:
+	case x.tookEver.Count() >= slowCalls && health.IsSlow(x.tookEver.Fastest()-1, c.typical):
 		return true
 	case c.idle: // the order of earlier calls is unknown, so a fast one counts as a recovery
 		return false
 	}
-	return x.Took.Count() >= SlowCalls || median >= c.typical+SlowMarginOfFew
+	return x.Took.Count() >= slowCalls || median >= c.typical+slowMarginOfFew
 }
 
 func (c *comparison) describe(elsewhere string) string {
@@ -116,5 +158,5 @@ func (c *comparison) describe(elsewhere string) string {
 	if c.slow > 1 {
 		median += " up to"
 	}
-	return fmt.Sprintf("%s %s, against %s %s.", median, duration(c.slowest), duration(c.typical), elsewhere)
+	return fmt.Sprintf("%s %s, against %s %s.", median, health.Duration(c.slowest), health.Duration(c.typical), elsewhere)
 }

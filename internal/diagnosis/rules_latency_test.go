@@ -1,6 +1,10 @@
 package diagnosis_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg"
+)
 
 func TestSlow(t *testing.T) {
 	shard := func(loc string, bucket int) activity { return ran("search", 10, bucket, loc) }
@@ -12,6 +16,13 @@ func TestSlow(t *testing.T) {
 				alive("b", shard("5", ms98)), alive("c", shard("6", ms12)),
 			},
 			[]string{"warning: search is slow at 2, 5 on a, b. Median up to 393 ms, against 12 µs at its other locs."},
+		},
+		"two models":   {[]node{alive("a", shard("small", ms12)), alive("b", shard("large", ms393))}, nil},
+		"three models": {[]node{alive("a", shard("small", us12), shard("medium", ms98), shard("large", s2))}, nil},
+		"a model that has slowed down": {
+			[]node{alive("a", shard("small", ms12)), withSymptoms(alive("b", shard("large", s2)),
+				mpreg.Symptom{Kind: "slow", Subject: "search", Locs: []string{"large"}, Detail: "Figures."})},
+			[]string{"warning: search is slower than before at large on b. Figures."},
 		},
 		"a node": {
 			[]node{alive("a", ran("f", 10, ms98)), alive("b", ran("f", 10, ms393))},

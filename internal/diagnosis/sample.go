@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // A Sample is what the nodes of a cluster report at one time. The web UI sends its nodes and follow-up as JSON.
@@ -128,7 +129,7 @@ func increase(before, now *mpreg.Activity) mpreg.Activity {
 		grown.TimedOut -= before.TimedOut
 		grown.Partial -= before.Partial
 	}
-	if took, ok := Histogram(now.Took).minus(before.Took); ok && now.Failed >= before.Failed {
+	if took, ok := health.Histogram(now.Took).Minus(before.Took); ok && now.Failed >= before.Failed {
 		grown.Took = took
 		grown.Failed -= before.Failed
 		grown.Canceled -= before.Canceled

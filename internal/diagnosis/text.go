@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // count returns a number with its noun, such as "1 call" or "2 calls".
@@ -16,19 +18,11 @@ func count(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// number returns x with a decimal only if it is small.
-func number(x float64) string {
-	if x < 9.95 {
-		return fmt.Sprintf("%.1f", x)
-	}
-	return fmt.Sprintf("%.0f", x)
-}
-
 func rate(perSecond float64) string {
 	if perSecond < 0.1 {
 		return "< 0.1"
 	}
-	return number(perSecond)
+	return health.Number(perSecond)
 }
 
 func percent(fraction float64) string {
@@ -38,26 +32,9 @@ func percent(fraction float64) string {
 	return fmt.Sprintf("%.0f%%", 100*fraction)
 }
 
-func duration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Millisecond:
-		return number(d.Seconds()*1e6) + " µs"
-	case d < time.Second:
-		return number(d.Seconds()*1e3) + " ms"
-	case d < time.Minute:
-		return number(d.Seconds()) + " s"
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 2*day:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/day)
-}
-
 // age words the time since an event. Problems have ages rather than times of day, so that they read the same in
 // every time zone. Clocks differ, so d may be negative.
-func age(d time.Duration) string { return duration(max(d, time.Second)) }
+func age(d time.Duration) string { return health.Duration(max(d, time.Second)) }
 
 // abbreviate joins the first few names and counts the rest.
 func abbreviate(names []string) string {

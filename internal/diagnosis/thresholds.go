@@ -17,21 +17,20 @@ const (
 	// CriticalErrorShare makes such a problem critical.
 	CriticalErrorShare = 0.25
 
-	// A shard or node is slow if its median is SlowFactor times that of a typical one, and SlowMargin more.
-	// The factor is two buckets of the latency histogram.
-	SlowFactor = 4
-	SlowMargin = 50 * time.Millisecond
-	// With fewer than SlowCalls calls, which can be slow by chance, the margin is SlowMarginOfFew.
-	SlowCalls       = 3
-	SlowMarginOfFew = time.Second
+	// A few errors that a function returns are normal. They make a problem only beyond ApplicationErrorShare of its calls and
+	// applicationErrorMargin more, because a sample may have few calls.
+	ApplicationErrorShare  = 0.1
+	applicationErrorMargin = 2
 
-	// A call may be hung if it has run for HungAfter, and HungFactor times as long as the function's median.
-	HungAfter  = 5 * time.Second
-	HungFactor = 10
+	// With fewer than slowCalls calls, which can be slow by chance, a node must be slowMarginOfFew slower than the others.
+	slowCalls       = 3
+	slowMarginOfFew = time.Second
 
 	// A worker or node is in a crash loop if it has crashed CrashLoopCrashes times within CrashLoopWindow.
 	CrashLoopCrashes = 3
 	CrashLoopWindow  = health.CrashWindow
+	// It is repaired once it has been running for repairedAfter.
+	repairedAfter = time.Minute
 
 	// CertificateWarning is how long before its expiry a certificate becomes a problem.
 	CertificateWarning = health.CertificateWarning

@@ -1,4 +1,4 @@
-// Package health defines the periods on which a node and the diagnosis of its cluster must agree.
+// Package health defines the figures and rules on which a node and the diagnosis of its cluster must agree.
 package health
 
 import "time"

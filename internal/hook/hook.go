@@ -103,6 +103,9 @@ type ListFilter interface {
 	// MayList returns the test for the functions that a caller may see, or nil for all. The entry
 	// authorizer must deny calls of the others.
 	MayList(caller string) func(function string) bool
+
+	// Allows reports whether a caller may still call a registration with the given locs. It counts and logs nothing.
+	Allows(caller, function string, locs []string) bool
 }
 
 // An AuditLog is written in the background. The options of package access implement it.

@@ -75,7 +75,9 @@ func (c *httpCall) bodyIsStream(function, mediaType string) bool {
 	if !explicit && !typed && mediaType != "" && mediaType != typeForm {
 		return false
 	}
-	c.offered = c.handler.findOffers(function, query)
+	if c.sees(function) { // otherwise the treatment of its body would reveal that it exists
+		c.offered = c.handler.findOffers(function, query)
+	}
 	switch offers := c.offered; {
 	case explicit:
 		return true
@@ -88,6 +90,16 @@ func (c *httpCall) bodyIsStream(function, mediaType string) bool {
 		// reveal which functions exist.
 		return typed && !query.Has("wait") && !query.Has("node") && c.handler.node.Options.AuthorizeEntry == nil
 	}
+}
+
+// sees reports whether the caller may know of a function.
+func (c *httpCall) sees(function string) bool {
+	filter := c.handler.node.Options.ListFilter
+	if filter == nil {
+		return true
+	}
+	visible := filter.MayList(c.identity.Name)
+	return visible == nil || visible(function)
 }
 
 // inputCall returns a request that passes the body to function as an input stream.

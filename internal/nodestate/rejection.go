@@ -8,19 +8,30 @@ import (
 
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // ReportRejection counts a request, command or link that was rejected before it ran, and notifies
-// the observers. event identifies what was rejected. An empty reason defaults to the limit named in
-// e, or else is derived from its code.
+// the observers. event identifies what was rejected. Its Err may have a cause for the node's status, which the caller does
+// not get. An empty reason defaults to the limit named in e, or else is derived from its code.
 func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason string, e *rpcerr.Error) {
 	limit, _ := e.Details[rpcerr.DetailLimit].(string)
 	if reason = cmp.Or(reason, limit); reason == "" {
 		reason = s.rejectionReason(e)
 	}
 	s.Counters.AddRejection(reason)
+	if event.Request == "" && event.Function == "" && s.Reached(Serving) { // Failures counts the others
+		cause := e.Message
+		if event.Err != nil {
+			cause = event.Err.Error()
+		}
+		s.Refusals.Add(observe.Refusal{
+			Reason: reason, Cause: cause, Host: logging.HostOf(event.Peer),
+			OwnFault: e.Code == rpcerr.Unavailable || e.Code == rpcerr.ResourceExhausted,
+		})
+	}
 	observers := s.Observers.Snapshot()
 	if !observers.Wants(hook.RequestRefused) {
 		return

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // Activity mirrors mpreg.Activity.
@@ -15,10 +17,11 @@ type Activity struct {
 	Failed int64    `json:"failed"`
 	Took   []int64  `json:"took"`
 
-	Canceled int64   `json:"canceled,omitempty"`
-	Late     int64   `json:"late,omitempty"`
-	Running  int     `json:"running,omitempty"`
-	OldestMS float64 `json:"oldest_ms,omitempty"`
+	Canceled int64    `json:"canceled,omitempty"`
+	Late     int64    `json:"late,omitempty"`
+	Running  int      `json:"running,omitempty"`
+	OldestMS float64  `json:"oldest_ms,omitempty"`
+	Callers  []string `json:"callers,omitempty"`
 
 	Errors     int64 `json:"errors,omitempty"`
 	Unroutable int64 `json:"unroutable,omitempty"`
@@ -32,6 +35,19 @@ type Activity struct {
 	Unknown  bool    `json:"unknown,omitempty"`
 
 	Shards []Activity `json:"shards,omitempty"`
+}
+
+// AddCallers adds the functions that wait for a running call, up to a limit. n may be nil.
+func (a *Activity) AddCallers(n *wire.Nesting) {
+	const maxCallers = 16
+	if n == nil {
+		return
+	}
+	for _, name := range append([]string{n.Outermost}, n.Callers...) {
+		if name != "" && name != a.Name && len(a.Callers) < maxCallers && !slices.Contains(a.Callers, name) {
+			a.Callers = append(a.Callers, name)
+		}
+	}
 }
 
 // A Target is what a call is counted under: a registration, and possibly one of its shards.

@@ -28,6 +28,8 @@ type Supervisor struct {
 	stopped  bool
 	loading  int    // specs added before the node was serving, of which no process has registered yet
 	onLoaded func() // may be nil
+
+	replacementFailure string // without the process's output, which may be secret
 }
 
 // processSpec describes a set of identical processes.
@@ -129,7 +131,19 @@ func (s *Supervisor) Replace(ctx context.Context) error {
 	if len(slots) == 0 {
 		return errors.New("node supervises no workers")
 	}
-	return s.replacer.replaceAll(ctx, slots)
+	err := s.replacer.replaceAll(ctx, slots)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err == nil:
+		s.replacementFailure = ""
+	case !errors.Is(ctx.Err(), context.Canceled): // otherwise it was given up, which says nothing about the code
+		s.replacementFailure = "a new process did not register; see the node's log"
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+			s.replacementFailure = exit.Error()
+		}
+	}
+	return err
 }
 
 func (s *Supervisor) allSlots() []*slot {

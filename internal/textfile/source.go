@@ -96,3 +96,9 @@ func unchanged(a, b os.FileInfo) bool {
 	}
 	return a.Size() == b.Size() && a.ModTime().Equal(b.ModTime()) && os.SameFile(a, b)
 }
+
+// Stale reports whether the current contents of the files are not fully in effect.
+func (s *Source[T]) Stale(log *slog.Logger) bool {
+	f, ok := any(s.Latest(log)).(flawed)
+	return ok && f.Flaw() != nil || s.current.Load().failure != nil
+}

@@ -38,6 +38,7 @@ type Pusher interface {
 type Input struct {
 	source  Source
 	claimed atomic.Bool
+	reads   atomic.Int64
 }
 
 // NewInput returns an input stream with the items of source.
@@ -56,6 +57,17 @@ func (in *Input) Claim() Source {
 
 // Claimed reports whether a function has started to read the stream. in may be nil.
 func (in *Input) Claimed() bool { return in != nil && in.claimed.Load() }
+
+// CountRead records that the function has read from the stream.
+func (in *Input) CountRead() { in.reads.Add(1) }
+
+// Reads returns how often it has. in may be nil.
+func (in *Input) Reads() int64 {
+	if in == nil {
+		return 0
+	}
+	return in.reads.Load()
+}
 
 // ErrInputClaimed returns the error of an attempt whose input stream was claimed by another.
 func ErrInputClaimed() *rpcerr.Error {

@@ -1,9 +1,12 @@
 package worker
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/route"
 )
 
 // LastReceived returns when the worker last sent anything, such as a reply to a ping.
@@ -31,3 +34,23 @@ func (w *Worker) SetUnresponsive(unresponsive bool) { w.routing.SetSuspect(unres
 
 // Abort closes the worker's link immediately. Its calls fail with cause, and may have run.
 func (w *Worker) Abort(cause error) { w.link.Abort(cause) }
+
+// Avoided returns the workers that get calls only as probes or as a last resort, each with one function that this applies to.
+func (p *Pool) Avoided() map[*Worker]string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	avoided := make(map[*Worker]string)
+	for _, g := range p.groups {
+		g.mu.Lock()
+		for _, m := range g.members {
+			if (slotRequest{}).standing(m) >= route.Ejected {
+				avoided[m.worker] = min(cmp.Or(avoided[m.worker], g.name), g.name)
+			}
+		}
+		g.mu.Unlock()
+	}
+	return avoided
+}
+
+// RemoteAddr returns the address of the worker's connection.
+func (w *Worker) RemoteAddr() string { return w.link.RemoteAddr() }

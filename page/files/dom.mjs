@@ -9,10 +9,15 @@ export function el(name, attributes = {}, ...children) {
   const e = svgNames.has(name) ? document.createElementNS("http://www.w3.org/2000/svg", name.replace("svg:", "")) : document.createElement(name);
   for (const [key, value] of Object.entries(attributes)) {
     if (typeof value === "function") e.addEventListener(key, value);
-    else if (value !== undefined && value !== null && value !== false) e.setAttribute(key, value === true ? "" : value);
+    else if (value !== undefined && value !== null && value !== false) e.setAttribute(key, value === true ? "" : key === "title" ? inOrder(value) : value);
   }
-  e.append(...children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false));
+  e.append(...children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false).map(inOrder));
   return e;
+}
+
+/** Spells out the characters of a text that would reorder what follows them. It returns anything else unchanged. */
+export function inOrder(text) {
+  return typeof text === "string" ? text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (c) => `\\u${c.charCodeAt(0).toString(16)}`) : text;
 }
 
 /**

@@ -1,14 +1,15 @@
-package diagnosis
+package health
 
 import (
 	"slices"
 	"time"
 )
 
-// A Histogram counts calls by their latency, in the buckets of [mpreg.Activity.Took].
+// A Histogram counts calls by their latency, in the buckets of mpreg.Activity.Took.
 type Histogram []int64
 
-const maxBuckets = 34
+// Buckets is the greatest length of a Histogram.
+const Buckets = 34
 
 // lowerBound returns the shortest latency in a bucket.
 func lowerBound(bucket int) time.Duration {
@@ -39,16 +40,17 @@ func (h Histogram) Quantile(share float64) time.Duration {
 	return 0
 }
 
-func (h Histogram) median() time.Duration { return h.Quantile(0.5) }
+// Median is the Quantile of one half.
+func (h Histogram) Median() time.Duration { return h.Quantile(0.5) }
 
-// fastest returns a latency that the fastest call stayed below.
-func (h Histogram) fastest() time.Duration {
+// Fastest returns a latency that the fastest call stayed below.
+func (h Histogram) Fastest() time.Duration {
 	return lowerBound(slices.IndexFunc(h, func(calls int64) bool { return calls > 0 }) + 1)
 }
 
-// plus adds other to h, and may reuse the memory of h.
-func (h Histogram) plus(other Histogram) Histogram {
-	for i, calls := range other[:min(len(other), maxBuckets)] {
+// Plus adds other to h, and may reuse the memory of h.
+func (h Histogram) Plus(other Histogram) Histogram {
+	for i, calls := range other[:min(len(other), Buckets)] {
 		if i == len(h) {
 			h = append(h, 0)
 		}
@@ -57,8 +59,8 @@ func (h Histogram) plus(other Histogram) Histogram {
 	return h
 }
 
-// minus returns the calls since an earlier state of h. It reports false if h has started again since then.
-func (h Histogram) minus(earlier Histogram) (Histogram, bool) {
+// Minus returns the calls since an earlier state of h. It reports false if h has started again since then.
+func (h Histogram) Minus(earlier Histogram) (Histogram, bool) {
 	rest := slices.Clone(h)
 	for i, calls := range earlier {
 		if i >= len(rest) || rest[i] < calls {

@@ -1,0 +1,81 @@
+package diagnosis
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
+)
+
+// A report is a symptom that a node has found in itself.
+type report struct {
+	node *Node
+	*mpreg.Symptom
+}
+
+func reportsOf(s *Sample) (list []report) {
+	for i := range s.Nodes {
+		for k := range s.Nodes[i].Status.Symptoms {
+			list = append(list, report{&s.Nodes[i], &s.Nodes[i].Status.Symptoms[k]})
+		}
+	}
+	return list
+}
+
+// aboutFunction reports whether the rules for functions cover r.
+func (r report) aboutFunction() bool {
+	return r.Subject != "" && (r.Kind == health.Slow || r.Kind == health.Hung)
+}
+
+// symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.
+func symptomProblems(s *Sample) (problems []*Problem) {
+	byKey := make(map[string][]report)
+	for _, r := range reportsOf(s) {
+		if key := r.Kind + ": " + r.Summary; !r.aboutFunction() {
+			byKey[key] = append(byKey[key], r)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		first := byKey[key][0]
+		p := &Problem{Key: key, Kind: Kind(first.Kind), Detail: first.Detail, Message: first.Cause}
+		if !first.Since.IsZero() {
+			p.Detail = sentences(p.Detail, "It began "+age(s.Time.Sub(first.Since))+" ago.")
+		}
+		var nodes []*Node
+		for _, r := range byKey[key] {
+			nodes = append(nodes, r.node)
+			p.Critical = p.Critical || r.Critical
+		}
+		p.Title = first.Summary + after("on", nodeNames(nodes))
+		problems = append(problems, p.on(nodes...))
+	}
+	return problems
+}
+
+// explainEffects marks the problems of the functions that wait for a slow one as its effects. A cause is as urgent as they are.
+func explainEffects(problems []*Problem, functions []*function) {
+	byFunction := make(map[string][]*Problem)
+	for _, p := range problems {
+		if slices.Contains([]Kind{Slow, LongRunning, TimedOut, Failing, Rejected}, p.Kind) {
+			byFunction[p.Function] = append(byFunction[p.Function], p)
+		}
+	}
+	for _, f := range functions {
+		causes := filter(byFunction[f.name], func(p *Problem) bool { return p.Kind != Failing && p.Kind != Rejected })
+		if len(causes) == 0 {
+			continue
+		}
+		for caller := range setOf(f.callers) {
+			for _, effect := range byFunction[caller] {
+				effect.causes = append(effect.causes, f.name)
+				causes[0].Critical = causes[0].Critical || effect.Critical
+			}
+		}
+	}
+	for _, p := range problems {
+		if len(p.causes) > 0 {
+			p.Detail += " This may be an effect: it waits for " + abbreviate(p.causes) + "."
+		}
+	}
+}

@@ -1,0 +1,35 @@
+package diagnosis_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+)
+
+func TestSymptoms(t *testing.T) {
+	refused := mpreg.Symptom{Kind: "refused", Summary: "Callers are refused", Detail: "9 times.", Cause: "no keys", Since: ago(time.Minute)}
+	critical := refused
+	critical.Critical = true
+	waiting := func(name string, callers ...string) activity {
+		return activity{Name: name, Took: took(20, s2), Running: 3, Callers: callers}
+	}
+	slow := func(name string) mpreg.Symptom { return mpreg.Symptom{Kind: "slow", Subject: name, Detail: "Figures."} }
+	check(t, map[string]scenario{
+		"one problem for all nodes": {
+			[]node{withSymptoms(alive("a"), refused), withSymptoms(alive("b"), critical), alive("c")},
+			[]string{"critical: Callers are refused on a, b. 9 times. It began 1 min ago. [no keys]"},
+		},
+		"a slow dependency comes first": {
+			[]node{
+				alive("a", activity{Name: "checkout", Took: took(20, s2), Failed: 20, Errors: 20, TimedOut: 20}),
+				withSymptoms(alive("b", waiting("prices", "checkout"), waiting("stock", "checkout", "prices")), slow("prices"), slow("stock")),
+			},
+			[]string{
+				"critical: stock is slower than before on b. Figures.",
+				"critical: prices is slower than before on b. Figures. This may be an effect: it waits for stock.",
+				"critical: checkout times out. 20 calls/s, 100% of all its calls. This may be an effect: it waits for prices, stock.",
+			},
+		},
+	})
+}

@@ -1,0 +1,71 @@
+package health
+
+import (
+	"fmt"
+	"time"
+)
+
+// The kinds of a [Symptom].
+const (
+	Refused = "refused"
+	Slow    = "slow"
+	Hung    = "hung"
+	Down    = "down"
+	Limit   = "limit"
+)
+
+// Symptom mirrors mpreg.Symptom.
+type Symptom struct {
+	Kind     string    `json:"kind"`
+	Subject  string    `json:"subject"`
+	Locs     []string  `json:"locs,omitempty"`
+	Critical bool      `json:"critical,omitempty"`
+	Summary  string    `json:"summary"`
+	Detail   string    `json:"detail,omitempty"`
+	Cause    string    `json:"cause,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+}
+
+const (
+	// A latency is slow if it is SlowFactor times the usual one, and SlowMargin more. The factor is two buckets of a [Histogram].
+	SlowFactor = 4
+	SlowMargin = 50 * time.Millisecond
+
+	// A call may be hung if it has made no progress for hungAfter, and for HungFactor times as long as is usual.
+	hungAfter  = 5 * time.Second
+	HungFactor = 10
+)
+
+// IsSlow reports whether a latency is much higher than the usual one.
+func IsSlow(latency, usual time.Duration) bool {
+	return latency >= max(SlowFactor*usual, usual+SlowMargin)
+}
+
+// IsHung reports whether a call that has made no progress for some time may be hung. usual is 0 if it is unknown.
+func IsHung(stalled, usual time.Duration) bool { return stalled >= max(hungAfter, HungFactor*usual) }
+
+// Duration words d with two or three digits.
+func Duration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d < time.Millisecond:
+		return Number(d.Seconds()*1e6) + " µs"
+	case d < time.Second:
+		return Number(d.Seconds()*1e3) + " ms"
+	case d < time.Minute:
+		return Number(d.Seconds()) + " s"
+	case d < time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 2*day:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/day)
+}
+
+// Number returns x with a decimal only if it is small.
+func Number(x float64) string {
+	if x < 9.95 {
+		return fmt.Sprintf("%.1f", x)
+	}
+	return fmt.Sprintf("%.0f", x)
+}

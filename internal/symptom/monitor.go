@@ -1,0 +1,179 @@
+package symptom
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/engine"
+	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/httpapi"
+	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/session"
+	"github.com/mpreg/mpreg/internal/supervisor"
+)
+
+const (
+	// sampleInterval is how often a node examines itself while nobody asks.
+	sampleInterval = 5 * time.Second
+
+	// grace is how long something may be down, as during a restart, before that is a symptom.
+	grace = 20 * time.Second
+
+	// maxMissingMembers is how long lost members are a symptom. They may have been removed for good.
+	maxMissingMembers = 24 * time.Hour
+
+	// minRefusals in a row are a symptom. A browser causes a few before it asks for a token.
+	minRefusals = 5
+
+	maxSymptoms = 50
+)
+
+// A Monitor finds the symptoms of a node. Set its exported fields before use. It is safe for concurrent use.
+type Monitor struct {
+	Node       *nodestate.State
+	Admission  *admission.Controller
+	Cluster    *cluster.Cluster
+	Engine     *engine.Engine
+	Sessions   *session.Manager
+	Supervisor *supervisor.Supervisor
+	Web        *httpapi.Handler
+
+	mu        sync.Mutex
+	since     map[key]time.Time // of the latest findings
+	baselines baselines
+}
+
+type key struct{ kind, subject, summary string }
+
+// A finding is a symptom once it has lasted for its delay, and until it expires.
+type finding struct {
+	health.Symptom
+	delay, expiry time.Duration // 0 for none
+}
+
+// Start keeps the history that symptoms need, until stop is called.
+func (m *Monitor) Start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var sampling sync.WaitGroup
+	sampling.Go(func() {
+		ticker := time.NewTicker(sampleInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+				m.sample()
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return func() {
+		cancel()
+		sampling.Wait()
+	}
+}
+
+// Symptoms returns the current symptoms. A node that is not serving, or is shutting down, has none.
+func (m *Monitor) Symptoms() []health.Symptom {
+	if !m.Node.Reached(nodestate.Ready) || m.Node.Reached(nodestate.LameDuck) {
+		return nil
+	}
+	list := slices.Concat(m.refusals(), m.limits(), m.staleFiles(), m.sample())
+	return list[:min(len(list), maxSymptoms)]
+}
+
+// sample returns the symptoms that depend on the node's history, and adds to that.
+func (m *Monitor) sample() []health.Symptom {
+	findings := slices.Concat(m.connections(), m.workers())
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	var list []health.Symptom
+	since := make(map[key]time.Time, len(findings))
+	for i := range findings {
+		f := &findings[i]
+		k := key{f.Kind, f.Subject, f.Summary}
+		_, repeated := since[k]
+		since[k] = cmp.Or(m.since[k], now)
+		if age := now.Sub(since[k]); !repeated && age >= f.delay && (f.expiry == 0 || age < f.expiry) {
+			f.Since = since[k]
+			list = append(list, f.Symptom)
+		}
+	}
+	m.since = since
+	return append(list, m.baselines.update(now, m.Engine.Activity)...)
+}
+
+// refusals finds the callers that are turned away before they make a call. Package diagnosis sees the others.
+func (m *Monitor) refusals() (list []health.Symptom) {
+	for _, r := range m.Node.Refusals.Current() {
+		if r.Count >= minRefusals {
+			list = append(list, health.Symptom{
+				Kind: health.Refused, Subject: r.Reason, Critical: r.OwnFault, Since: r.First, Cause: r.Cause,
+				Summary: "Callers are refused (" + r.Reason + ")",
+				Detail:  fmt.Sprintf("%d times, last from %s.", r.Count, cmp.Or(r.Host, "this process")),
+			})
+		}
+	}
+	return list
+}
+
+func down(subject, summary, cause string) finding {
+	return finding{Symptom: health.Symptom{Kind: health.Down, Subject: subject, Summary: summary, Cause: cause}, delay: grace}
+}
+
+// connections finds what keeps the node from being a full member of its cluster.
+func (m *Monitor) connections() (list []finding) {
+	for _, f := range m.Cluster.FailingDials() {
+		list = append(list, down(f.Peer, "Connections to "+f.Peer+" fail", f.Cause))
+	}
+	if reason := m.Web.NotReadyReason(); reason != "" {
+		list = append(list, down("readiness", "The readiness check fails", reason))
+	}
+	if alive, whole := m.Cluster.Shrunk(); alive < whole {
+		f := down("members", "Lost members have not returned", "")
+		f.Detail = fmt.Sprintf("The node reaches %d of the %d nodes that its cluster had. The network may be partitioned.", alive, whole)
+		f.expiry = maxMissingMembers
+		list = append(list, f)
+	}
+	if m.Cluster.Stalling() {
+		list = append(list, finding{Symptom: health.Symptom{
+			Kind: health.Slow, Summary: "The node keeps pausing", Detail: "Look for CPU throttling, swapping or a bad network.",
+		}})
+	}
+	return list
+}
+
+func (m *Monitor) workers() (list []finding) {
+	for _, w := range m.Supervisor.Absent() {
+		list = append(list, down(w.Command, "Worker "+w.Command+" is not running", w.LastExit))
+	}
+	for w, function := range m.Sessions.AvoidedWorkers() {
+		f := down(function, "A worker of "+function+" is avoided", "")
+		f.Detail = "Worker " + m.Supervisor.Name(w) + " does not respond, or fails or is slow where the others are not."
+		list = append(list, f)
+	}
+	if cause := m.Supervisor.ReplacementFailure(); cause != "" {
+		f := down("replacement", "New worker code has failed to start", cause)
+		f.Detail = "Old processes keep serving, but one that exits restarts with the new code. The node's log has its output."
+		f.delay = 0
+		list = append(list, f)
+	}
+	return list
+}
+
+// staleFiles finds changes to the node's files that are not in effect. Only the log says why, because that may quote a secret.
+func (m *Monitor) staleFiles() (list []health.Symptom) {
+	for _, name := range m.Node.Options.StaleFiles(m.Node.Log) {
+		f := down(name, "A change to the "+name+" is not in effect", "")
+		f.Detail = "It cannot be loaded in full. The node's log says why."
+		list = append(list, f.Symptom)
+	}
+	return list
+}
