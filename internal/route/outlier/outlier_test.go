@@ -173,6 +173,20 @@ func TestEjectionEndsIfRivalIsNoBetter(t *testing.T) {
 	p.want(t, "when both fail", Healthy)
 }
 
+func TestBrokenProviderIsNotExcused(t *testing.T) {
+	p := newPair()
+	p.calls(50, 0, Failed)
+	good := p.rival
+	p.swapped(func() { p.calls(12, 0, Failed) })
+	p.want(t, "after a burst of bad input at the rival", Ejected)
+
+	p.rival = newProvider()
+	p.swapped(func() { p.calls(50, 0, Failed) })
+	p.calls(1, 0, Failed)
+	p.rival = good
+	p.want(t, "after a call beside another broken provider", Ejected)
+}
+
 func TestCommonFailuresRarelyEject(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, share := range []float64{0.01, 0.05, 0.2, 0.5, 1} {
