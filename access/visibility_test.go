@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -143,6 +144,25 @@ func TestHiddenFunctionsOverHTTP(t *testing.T) {
 				t.Errorf("%s %s: %s %s", path, row.body, response.Status, body)
 			}
 		}
+	}
+}
+
+// TestBodyRevealsNoHiddenFunction sends lines, which are valid only as an input stream.
+func TestBodyRevealsNoHiddenFunction(t *testing.T) {
+	s := guarded(t, mpreg.Config{}, new(testkit.Journal), entry("app", "app", `call = ["echo"]`))
+	s.MustRegister("hidden", func(iter.Seq2[int, error]) {})
+	nodetest.Run(t, s)
+	post := func(function string) int {
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+strings.TrimPrefix(s.URL(), "ws")+"/call/"+function, strings.NewReader("1\n2\n"))
+		testkit.Must(t, err)
+		request.Header = http.Header{"Authorization": {"Bearer app"}, "Content-Type": {"application/x-ndjson"}}
+		response, err := http.DefaultClient.Do(request)
+		testkit.Must(t, err)
+		testkit.Must(t, response.Body.Close())
+		return response.StatusCode
+	}
+	if hidden, unknown := post("hidden"), post("unknown"); hidden != unknown {
+		t.Errorf("a hidden function has status %d, and an unknown one %d", hidden, unknown)
 	}
 }
 

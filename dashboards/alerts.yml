@@ -108,8 +108,8 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ or $labels.subject \"The node\" }} is much slower than before on {{ $labels.instance }}"
-          description: Its queue may be growing, or a call may be hung. "mpreg top" lists a slow dependency first.
+          summary: "{{ $labels.subject }} is much slower than before on {{ $labels.instance }}"
+          description: A queue may be growing, a call may be hung, or the network may be slow. "mpreg top" lists a slow dependency first.
 
       # MpregMemberLost, MpregClusterDivided and MpregNodeNotReady cover the excluded subjects.
       - alert: MpregNotWorking
@@ -121,8 +121,8 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "Not working on {{ $labels.instance }}: {{ $labels.subject }}"
-          description: A worker, its replacement, a connection to a peer or the reload of a file has failed. "mpreg top" shows why.
+          summary: "{{ $labels.instance }} has trouble with: {{ $labels.subject }}"
+          description: Something that should work does not. "mpreg top" shows the details and the latest error.
 
       - alert: MpregNearLimit
         expr: mpreg_symptoms{kind="limit"}
@@ -130,7 +130,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is near its limit of {{ $labels.subject }}"
-          description: Look for a leak, add nodes, or raise the limit. "mpreg top" shows the figures.
+          description: Look for a leak, add nodes, or raise the limit. At the limit the node accepts no more work, so run "mpreg top" against another.
 
       - record: mpreg:calls:rate5m
         expr: |

@@ -550,21 +550,21 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: a, subject: f}
             exp_annotations:
               summary: 'f is much slower than before on a'
-              description: Its queue may be growing, or a call may be hung. "mpreg top" lists a slow dependency first.
+              description: A queue may be growing, a call may be hung, or the network may be slow. "mpreg top" lists a slow dependency first.
       - eval_time: 8m
         alertname: MpregNotWorking
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, subject: w.py}
             exp_annotations:
-              summary: 'Not working on a: w.py'
-              description: A worker, its replacement, a connection to a peer or the reload of a file has failed. "mpreg top" shows why.
+              summary: 'a has trouble with: w.py'
+              description: Something that should work does not. "mpreg top" shows the details and the latest error.
       - eval_time: 8m
         alertname: MpregNearLimit
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, kind: limit, subject: memory}
             exp_annotations:
               summary: 'a is near its limit of memory'
-              description: Look for a leak, add nodes, or raise the limit. "mpreg top" shows the figures.
+              description: Look for a leak, add nodes, or raise the limit. At the limit the node accepts no more work, so run "mpreg top" against another.
 
   - name: equal halves, which have forgotten each other
     interval: 30s

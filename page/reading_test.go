@@ -132,7 +132,7 @@ func TestMarkup(t *testing.T) {
 	const markup = `<img src=x onerror=alert(1)><b id="injected">`
 	b := openFastBrowser(t)
 	s := nodetest.NewServer(t, mpreg.Config{Name: "node" + markup})
-	testkit.Must(t, s.Register("f"+markup, mpreg.Func(func() error { return errors.New("message" + markup) }, mpreg.Doc("doc"+markup)), "loc"+markup))
+	testkit.Must(t, s.Register("f"+markup, mpreg.Func(func() error { return errors.New("message" + markup + "\u202e") }, mpreg.Doc("doc"+markup)), "loc"+markup))
 	page.Add(s)
 	nodetest.Run(t, s)
 	client := nodetest.Connect(t, s.URL())
@@ -146,7 +146,7 @@ func TestMarkup(t *testing.T) {
 		}
 	})
 	b.open(home(s))
-	b.await(`document.querySelector("#problems code")?.textContent`, "message"+markup)
+	b.await(`document.querySelector("#problems code")?.textContent`, "message"+markup+`\u202e`) // spelled out, so that it reorders nothing
 	b.sees("#problems a", "f"+markup+" fails at loc"+markup+" on node"+markup)
 	b.sees("#errors", "message"+markup)
 	b.expect(injected, "0")

@@ -56,8 +56,8 @@ func (t *traffic) figures() row {
 
 // backlog returns the number of running calls and the age of the oldest.
 func (t *traffic) backlog() row {
-	if t.Running == 0 {
-		return titles("0", "-")
+	if t.Oldest == 0 { // there is none, or only streams that are flowing
+		return titles(strconv.Itoa(t.Running), "-")
 	}
 	return row{plain.of(strconv.Itoa(t.Running)), plain.of(briefMS(t.Oldest))}
 }

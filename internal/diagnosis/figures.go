@@ -88,8 +88,9 @@ func (f *Figures) failedShare() float64 { return share(f.Failures, f.Runs) }
 // failsOften reports whether more calls fail than the errors of a healthy application explain.
 func (f *Figures) failsOften() bool {
 	failed, all := max(f.Failures, f.ownErrors())*f.seconds, max(f.Runs, f.Calls())*f.seconds
+	allFail := failed > 1 && f.Succeeded == 0
 	mostlyFailed := 2*f.unsuccessfulEver > f.tookEver.Count()
-	return failed > ApplicationErrorShare*all+applicationErrorMargin || mostlyFailed
+	return failed > ApplicationErrorShare*all+applicationErrorMargin || allFail || mostlyFailed
 }
 
 // usual returns the median of all calls, or 0 if most were unsuccessful: it may then be their timeout.

@@ -151,8 +151,8 @@ func functionsOf(s *Sample) []*function {
 		}
 	}
 	for _, r := range reportsOf(s) {
-		if r.aboutFunction() && r.Kind == health.Slow {
-			f := named(r.Subject)
+		if r.Kind == health.Slow {
+			f := named(r.Function)
 			f.slowdowns = append(f.slowdowns, r)
 		}
 	}

@@ -103,7 +103,7 @@ func Diagnose(s *Sample) []*Problem {
 		}
 	}
 	problems := nodeProblems(s, known) // first, because they may be the cause of the others
-	problems = append(problems, symptomProblems(s)...)
+	problems = append(problems, symptomProblems(s, known)...)
 	for _, f := range known {
 		problems = append(problems, f.problems(s)...)
 	}

@@ -85,9 +85,16 @@ func (f *function) slowerThanBefore() *finding {
 	if len(f.slowdowns) == 0 {
 		return nil
 	}
-	found := &finding{kind: Slow, predicate: "is slower than before", detail: f.slowdowns[0].Detail}
+	found := &finding{kind: Slow, predicate: "is slower than before"}
+	reports := filter(f.slowdowns, report.fromProvider)
+	if len(reports) == 0 {
+		reports = f.slowdowns
+		found.predicate += " for callers"
+		found.detail = "It runs no slower at its providers, so look at the network to them."
+	}
+	found.detail = sentences(reports[0].Detail, found.detail)
 	slow := make(map[string]bool)
-	for _, r := range f.slowdowns {
+	for _, r := range reports {
 		found.nodes = append(found.nodes, r.node)
 		slow[Key("", r.Locs)] = true
 	}

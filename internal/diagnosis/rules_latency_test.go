@@ -21,7 +21,7 @@ func TestSlow(t *testing.T) {
 		"three models": {[]node{alive("a", shard("small", us12), shard("medium", ms98), shard("large", s2))}, nil},
 		"a model that has slowed down": {
 			[]node{alive("a", shard("small", ms12)), withSymptoms(alive("b", shard("large", s2)),
-				mpreg.Symptom{Kind: "slow", Subject: "search", Locs: []string{"large"}, Detail: "Figures."})},
+				mpreg.Symptom{Kind: "slow", Subject: "search", Function: "search", Locs: []string{"large"}, Detail: "Figures."})},
 			[]string{"warning: search is slower than before at large on b. Figures."},
 		},
 		"a node": {

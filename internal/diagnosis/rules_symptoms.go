@@ -24,12 +24,13 @@ func reportsOf(s *Sample) (list []report) {
 }
 
 // aboutFunction reports whether the rules for functions cover r.
-func (r report) aboutFunction() bool {
-	return r.Subject != "" && (r.Kind == health.Slow || r.Kind == health.Hung)
-}
+func (r report) aboutFunction() bool { return r.Kind == health.Slow || r.Kind == health.Hung }
+
+// fromProvider reports whether a function is slow where it runs, and not only for a node that forwards its calls.
+func (r report) fromProvider() bool { return r.Subject == r.Function }
 
 // symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.
-func symptomProblems(s *Sample) (problems []*Problem) {
+func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 	byKey := make(map[string][]report)
 	for _, r := range reportsOf(s) {
 		if key := r.Kind + ": " + r.Summary; !r.aboutFunction() {
@@ -38,7 +39,11 @@ func symptomProblems(s *Sample) (problems []*Problem) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
 		first := byKey[key][0]
-		p := &Problem{Key: key, Kind: Kind(first.Kind), Detail: first.Detail, Message: first.Cause}
+		p := &Problem{Key: key, Kind: Kind(first.Kind), Detail: first.Detail, Message: first.Cause, Function: first.Function}
+		if i := slices.IndexFunc(functions, func(f *function) bool { return f.name == p.Function }); i >= 0 && p.Function != "" {
+			p.Quotes = true
+			functions[i].quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)
+		}
 		if !first.Since.IsZero() {
 			p.Detail = sentences(p.Detail, "It began "+age(s.Time.Sub(first.Since))+" ago.")
 		}

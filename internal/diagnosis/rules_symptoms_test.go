@@ -14,11 +14,18 @@ func TestSymptoms(t *testing.T) {
 	waiting := func(name string, callers ...string) activity {
 		return activity{Name: name, Took: took(20, s2), Running: 3, Callers: callers}
 	}
-	slow := func(name string) mpreg.Symptom { return mpreg.Symptom{Kind: "slow", Subject: name, Detail: "Figures."} }
+	slow := func(name string) mpreg.Symptom {
+		return mpreg.Symptom{Kind: "slow", Subject: name, Function: name, Detail: "Figures."}
+	}
 	check(t, map[string]scenario{
 		"one problem for all nodes": {
 			[]node{withSymptoms(alive("a"), refused), withSymptoms(alive("b"), critical), alive("c")},
 			[]string{"critical: Callers are refused on a, b. 9 times. It began 1 min ago. [no keys]"},
+		},
+		"an avoided worker": {
+			[]node{withErrors(withSymptoms(alive("a", ran("f", 99, ms12)), mpreg.Symptom{Kind: "down", Function: "f", Summary: "A worker is avoided"}),
+				failure("f", "a", mpreg.Failed, "wrong password", 0))},
+			[]string{"warning: A worker is avoided on a.  [wrong password]"},
 		},
 		"a slow dependency comes first": {
 			[]node{

@@ -18,6 +18,7 @@ const (
 type Symptom struct {
 	Kind     string    `json:"kind"`
 	Subject  string    `json:"subject"`
+	Function string    `json:"function,omitempty"`
 	Locs     []string  `json:"locs,omitempty"`
 	Critical bool      `json:"critical,omitempty"`
 	Summary  string    `json:"summary"`

@@ -34,6 +34,7 @@ type State struct {
 	Observers   observe.Observers
 	Counters    observe.Counters
 	Failures    observe.Failures
+	Forwarded   observe.Forwarded
 	Refusals    observe.Refusals
 
 	urls    atomic.Pointer[[]string] // best first; nil until the node listens

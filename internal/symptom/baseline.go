@@ -28,7 +28,7 @@ const (
 	minSpacing = time.Second
 )
 
-// baselines holds the past latency of each registration and shard. The zero value is ready.
+// baselines holds the past latency of some functions, by registration and shard. The zero value is ready.
 type baselines struct {
 	entries  map[string]*baseline
 	updated  time.Time
@@ -125,14 +125,16 @@ func (b *baseline) learn(now time.Time, batch health.Histogram, usual time.Durat
 }
 
 func (b *baseline) symptom(now time.Time, a *observe.Activity) (_ health.Symptom, found bool) {
-	s := health.Symptom{Subject: a.Name, Locs: a.Locs}
+	s := health.Symptom{Subject: a.Name, Function: a.Name, Locs: a.Locs}
 	usual, oldest := b.usual(), time.Duration(a.OldestMS*float64(time.Millisecond))
 	switch {
 	case !b.slowSince.IsZero() && now.Sub(b.judged) < verdictLife:
 		s.Kind = health.Slow
 		s.Summary = a.Name + " is slower than before"
-		s.Detail = fmt.Sprintf("Its median is %s, and most earlier calls took under %s. %d are running or queued.",
-			health.Duration(b.median), health.Duration(usual), a.Running)
+		s.Detail = fmt.Sprintf("Its median is %s, and most earlier calls took under %s.", health.Duration(b.median), health.Duration(usual))
+		if a.Running > 1 {
+			s.Detail += fmt.Sprintf(" %d calls are running or queued.", a.Running)
+		}
 		s.Since = b.slowSince
 	case usual > 0 && health.IsHung(oldest, usual):
 		s.Kind = health.Hung

@@ -44,9 +44,9 @@ type Monitor struct {
 	Supervisor *supervisor.Supervisor
 	Web        *httpapi.Handler
 
-	mu        sync.Mutex
-	since     map[key]time.Time // of the latest findings
-	baselines baselines
+	mu              sync.Mutex
+	since           map[key]time.Time // of the latest findings
+	runs, forwarded baselines         // of the calls that ran here, and elsewhere
 }
 
 type key struct{ kind, subject, summary string }
@@ -107,7 +107,13 @@ func (m *Monitor) sample() []health.Symptom {
 		}
 	}
 	m.since = since
-	return append(list, m.baselines.update(now, m.Engine.Activity)...)
+	list = append(list, m.runs.update(now, m.Engine.Activity)...)
+	for _, s := range m.forwarded.update(now, m.Node.Forwarded.Activity) {
+		s.Subject = "forwarding of " + s.Function
+		s.Summary = "Calls that are forwarded to " + s.Function + " are slower than before"
+		list = append(list, s)
+	}
+	return list
 }
 
 // refusals finds the callers that are turned away before they make a call. Package diagnosis sees the others.
@@ -131,7 +137,7 @@ func down(subject, summary, cause string) finding {
 // connections finds what keeps the node from being a full member of its cluster.
 func (m *Monitor) connections() (list []finding) {
 	for _, f := range m.Cluster.FailingDials() {
-		list = append(list, down(f.Peer, "Connections to "+f.Peer+" fail", f.Cause))
+		list = append(list, down("connection to "+f.Peer, "Connections to "+f.Peer+" fail", f.Cause))
 	}
 	if reason := m.Web.NotReadyReason(); reason != "" {
 		list = append(list, down("readiness", "The readiness check fails", reason))
@@ -143,9 +149,10 @@ func (m *Monitor) connections() (list []finding) {
 		list = append(list, f)
 	}
 	if m.Cluster.Stalling() {
-		list = append(list, finding{Symptom: health.Symptom{
-			Kind: health.Slow, Summary: "The node keeps pausing", Detail: "Look for CPU throttling, swapping or a bad network.",
-		}})
+		f := down("process that keeps pausing", "The process keeps pausing", "")
+		f.Detail = "Look for CPU throttling, swapping or a bad network."
+		f.delay = 0
+		list = append(list, f)
 	}
 	return list
 }
@@ -154,13 +161,19 @@ func (m *Monitor) workers() (list []finding) {
 	for _, w := range m.Supervisor.Absent() {
 		list = append(list, down(w.Command, "Worker "+w.Command+" is not running", w.LastExit))
 	}
-	for w, function := range m.Sessions.AvoidedWorkers() {
-		f := down(function, "A worker of "+function+" is avoided", "")
+	for w, function := range m.Sessions.Workers().Avoided() {
+		f := down("worker of "+function, "A worker of "+function+" is avoided", "")
+		f.Function = function
 		f.Detail = "Worker " + m.Supervisor.Name(w) + " does not respond, or fails or is slow where the others are not."
 		list = append(list, f)
 	}
+	for _, w := range m.Sessions.Workers().Lost() {
+		f := down("worker of "+w.Function, "A worker of "+w.Function+" was lost and has not returned", w.Cause)
+		f.Detail = "It had connected from " + w.Address + "."
+		list = append(list, f)
+	}
 	if cause := m.Supervisor.ReplacementFailure(); cause != "" {
-		f := down("replacement", "New worker code has failed to start", cause)
+		f := down("replacement of workers", "New worker code has failed to start", cause)
 		f.Detail = "Old processes keep serving, but one that exits restarts with the new code. The node's log has its output."
 		f.delay = 0
 		list = append(list, f)

@@ -44,6 +44,7 @@ type Pool struct {
 	signatures signatures
 	workers    map[int]*Worker // by number
 	vacancies  []int           // the numbers of disconnected workers, highest first
+	lost       []Lost          // oldest first
 
 	leaving     map[*Worker]bool        // the workers that finish their last calls, having no offers left
 	successions map[*Worker]*Succession // of the supervised workers
@@ -79,6 +80,7 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 		if hello.AdaptiveWindow {
 			w.adaptiveWindow.Store(true)
 		}
+		p.replaceLost(list)
 		p.assignNumber(w)
 		delete(p.leaving, w)
 		w.leftAt.Store(nil)
@@ -199,6 +201,7 @@ func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
 func (p *Pool) Disconnect(w *Worker, cause error) int {
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
+	loss := p.describeLoss(w, cause)
 	p.removing.Lock()
 	w.mu.Lock()
 	w.disconnected = lost
@@ -218,6 +221,7 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	var crashed map[string]*rpcerr.Error
 	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
 		crashed = blame(calls, lost)
+		p.addLost(loss)
 	}
 	for u, c := range calls {
 		switch {

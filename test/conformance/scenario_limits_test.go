@@ -31,6 +31,8 @@ func wantRoomForOne(c *cell, limit, payload string) {
 	first, second := c.newProbe(), c.newProbe()
 	req, _ := c.startRunning(call("block-with", first.key, payload), first)
 	c.wantLimit(c.do(call("record", second.key, payload)), limit, no)
+	full := slices.ContainsFunc(c.entry.Status().Symptoms, func(s mpreg.Symptom) bool { return s.Subject == "in_flight" })
+	c.wantJSON(full, limit == "in_flight")
 	c.wantRuns(second, 0)
 	first.release()
 	c.wantResult(c.await(req), "done")

@@ -1,0 +1,60 @@
+package worker
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
+)
+
+// A Lost is a worker that has crashed or stopped responding, and that the node cannot restart itself.
+type Lost struct {
+	Function string // one of those that it had
+	Address  string
+	Cause    string
+	at       time.Time
+}
+
+// describeLoss returns the record of a worker that is about to be removed. It has no function if the worker is supervised.
+func (p *Pool) describeLoss(w *Worker, cause error) Lost {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	lost := Lost{Address: w.RemoteAddr(), Cause: cause.Error(), at: time.Now()}
+	if p.successions[w] == nil {
+		for g := range w.groups {
+			lost.Function = min(cmp.Or(lost.Function, g.name), g.name)
+		}
+	}
+	return lost
+}
+
+// addLost keeps a record until a new worker has registered its function, for at most [health.CrashWindow].
+func (p *Pool) addLost(lost Lost) {
+	const maxLost = 100
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if lost.Function != "" {
+		p.lost = append(p.lost[max(len(p.lost)-maxLost+1, 0):], lost)
+	}
+}
+
+// replaceLost drops the record of one lost worker that new offers stand in for. The caller holds p.mu.
+func (p *Pool) replaceLost(offers []workerOffer) {
+	offered := func(lost Lost) bool {
+		return slices.ContainsFunc(offers, func(o workerOffer) bool { return o.Function == lost.Function })
+	}
+	p.lost = slices.DeleteFunc(p.lost, Lost.expired)
+	if i := slices.IndexFunc(p.lost, offered); i >= 0 {
+		p.lost = slices.Delete(p.lost, i, i+1)
+	}
+}
+
+func (l Lost) expired() bool { return time.Since(l.at) > health.CrashWindow }
+
+// Lost returns the workers that were recently lost, and have no successor.
+func (p *Pool) Lost() []Lost {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(p.lost), Lost.expired)
+}

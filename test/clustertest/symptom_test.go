@@ -1,0 +1,218 @@
+package clustertest_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/diagnosis"
+	"github.com/mpreg/mpreg/internal/diagnosis/survey"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// problemsAt returns the titles that a view shows when it has just been opened at a node.
+func problemsAt(t *testing.T, n *mpregtest.Node) (titles []string) {
+	t.Helper()
+	s := survey.Survey{Client: n.Server().Client(), Timeout: time.Second}
+	_, err := s.Sample(t.Context())
+	testkit.Must(t, err)
+	testkit.Pass(time.Second)
+	sample, err := s.Sample(t.Context())
+	testkit.Must(t, err)
+	for _, p := range diagnosis.Diagnose(sample) {
+		titles = append(titles, p.Title)
+	}
+	return titles
+}
+
+func wantProblems(t *testing.T, n *mpregtest.Node, want ...string) {
+	t.Helper()
+	if got := problemsAt(t, n); !slices.Equal(got, want) {
+		t.Errorf("got the problems %q, want %q", got, want)
+	}
+}
+
+// keepCalling starts a call at each interval, until the test ends.
+func keepCalling(t *testing.T, interval time.Duration, call func(ctx context.Context)) {
+	var calls sync.WaitGroup
+	t.Cleanup(calls.Wait)
+	calls.Go(func() {
+		for ; t.Context().Err() == nil; testkit.Pass(interval) {
+			calls.Go(func() { call(t.Context()) })
+		}
+	})
+}
+
+// ticks is a stream that sends n items at an interval, and then hangs.
+func ticks(ctx context.Context, n int, interval time.Duration) iter.Seq2[int, error] {
+	return func(yield func(int, error) bool) {
+		for i := 0; i < n && yield(i, nil); i++ {
+			select {
+			case <-time.After(interval):
+			case <-ctx.Done():
+				return
+			}
+		}
+		<-ctx.Done()
+	}
+}
+
+func subscribe(t *testing.T, c *mpreg.Client, n int, interval time.Duration) {
+	var reading sync.WaitGroup
+	t.Cleanup(reading.Wait)
+	reading.Go(func() {
+		for range c.Stream(t.Context(), "ticks", n, interval) {
+		}
+	})
+}
+
+func TestHealthyClusterHasNoProblems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls atomic.Int64
+		c := mpregtest.NewCluster(t, 6, mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			if i == 0 {
+				s.MustRegister("ticks", ticks)
+			}
+			return s.Register("predict", mpreg.Func(func() error {
+				testkit.Pass(time.Duration(1+i%2*99) * 5 * time.Millisecond)
+				if calls.Add(1)%30 == 0 {
+					return errors.New("no such user")
+				}
+				return nil
+			}, mpreg.Idempotent()), fmt.Sprint("model=", i%2))
+		}))
+		entry := c.Node(0)
+		client := entry.Client()
+		for model := range 2 {
+			keepCalling(t, 100*time.Millisecond, func(ctx context.Context) {
+				_, _ = client.With(mpreg.At(fmt.Sprint("model=", model))).Call(ctx, "predict")
+			})
+		}
+		subscribe(t, client, 1e6, 100*time.Millisecond)
+		subscribe(t, client, 1e6, 15*time.Second)
+		subscribe(t, client, 1, 0)
+		for _, n := range c.Nodes()[1:] {
+			testkit.Pass(10 * time.Second)
+			testkit.Must(t, n.Stop())
+			testkit.Pass(10 * time.Second)
+			wantProblems(t, entry)
+			n.Restart()
+			wantProblems(t, entry)
+		}
+		testkit.Pass(time.Minute)
+		wantProblems(t, entry)
+
+		subscribe(t, client, 100, 10*time.Millisecond)
+		testkit.Pass(15 * time.Second)
+		wantProblems(t, entry, "ticks may be hung on node-0")
+	})
+}
+
+func TestSlowDependencyIsListedFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		c := mpregtest.NewCluster(t, 2)
+		c.Node(1).Server().MustRegister("stock", func() { testkit.Pass(10*time.Millisecond + time.Duration(delay.Load())) })
+		c.Node(0).Server().MustRegister("checkout", func(ctx context.Context) error {
+			_, err := mpreg.FromContext(ctx).Call(context.WithoutCancel(ctx), "stock")
+			return err
+		})
+		c.WaitConverged()
+		client := c.Node(0).Client().With(mpreg.Timeout(time.Second))
+		keepCalling(t, 100*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "checkout") })
+		testkit.Pass(10 * time.Second)
+		delay.Store(int64(2 * time.Second))
+		testkit.Pass(5 * time.Minute)
+		if got := problemsAt(t, c.Node(0)); len(got) < 2 || got[0] != "stock is slower than before on node-1" || !slices.Contains(got, "checkout times out") {
+			t.Errorf("got the problems %q", got)
+		}
+		delay.Store(0)
+		testkit.Pass(diagnosis.RecentFor + time.Minute)
+		wantProblems(t, c.Node(0))
+	})
+}
+
+func TestSlowNetworkIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		c.Node(1).Server().MustRegister("f", func() { testkit.Pass(time.Millisecond) })
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		keepCalling(t, 100*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
+		testkit.Pass(time.Minute)
+		wantProblems(t, c.Node(0))
+		for range 50 { // which delays messages
+			c.Node(1).Freeze()
+			testkit.Pass(400 * time.Millisecond)
+			c.Node(1).Thaw()
+			testkit.Pass(5 * time.Millisecond)
+		}
+		wantProblems(t, c.Node(0), "f is slower than before for callers on node-0")
+	})
+}
+
+func TestLostWorkerIsAProblemUntilReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFragileWorkers(t, idempotentF, 1)
+		victim := f.start(0, idempotentF)
+		synctest.Wait()
+		_ = victim.Close()
+		testkit.Pass(time.Minute)
+		wantProblems(t, f.Node(0), "A worker of f was lost and has not returned on node-0")
+		f.start(0, idempotentF)
+		wantProblems(t, f.Node(0))
+	})
+}
+
+func TestEqualHalvesStayAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 4, mpregtest.Seeds(1))
+		c.Partition([]int{0, 1}, []int{2, 3})
+		testkit.Pass(15 * time.Minute)
+		wantProblems(t, c.Node(0), "Lost members have not returned on node-0, node-1")
+		wantProblems(t, c.Node(2), "Connections to ws://node-0 fail on node-2, node-3", "Lost members have not returned on node-2, node-3")
+		c.Heal()
+		c.WaitConverged()
+		wantProblems(t, c.Node(0))
+	})
+}
+
+func TestRefusedCallersAndFullNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1,
+			mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxLinks = 20 }),
+			mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+				return []mpreg.ServerOption{mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+					if c.Token != "good" {
+						return mpreg.Identity{}, errors.New("unknown token " + c.Token)
+					}
+					return mpreg.Identity{Name: "good"}, nil
+				})}
+			}))
+		n := c.Node(0)
+		for range 5 {
+			wantProblems(t, n)
+			_, _ = n.Client(mpreg.WithToken("secret")).Call(t.Context(), "echo", 1)
+		}
+		wantProblems(t, n, "Callers are refused (unauthenticated) on node-0")
+		if text := fmt.Sprint(n.Server().Status().Symptoms); strings.Contains(text, "secret") {
+			t.Errorf("the status quotes the authenticator: %s", text)
+		}
+		testkit.Pass(time.Minute)
+		for range 18 {
+			_, err := n.Client(mpreg.WithToken("good")).Call(t.Context(), "echo", 1)
+			testkit.Must(t, err)
+		}
+		wantProblems(t, n, "The number of connections (MPREG_MAX_LINKS) is near its limit on node-0")
+	})
+}
