@@ -16,27 +16,20 @@ type Lost struct {
 	at       time.Time
 }
 
-// describeLoss returns the record of a worker that is about to be removed. It has no function if the worker is supervised.
-func (p *Pool) describeLoss(w *Worker, cause error) Lost {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	lost := Lost{Address: w.RemoteAddr(), Cause: cause.Error(), at: time.Now()}
-	if p.successions[w] == nil {
-		for g := range w.groups {
-			lost.Function = min(cmp.Or(lost.Function, g.name), g.name)
-		}
-	}
-	return lost
-}
-
-// addLost keeps a record until a new worker has registered its function, for at most [health.CrashWindow].
-func (p *Pool) addLost(lost Lost) {
+// AddLost records that w is about to be removed, although it has not said goodbye. The record lasts until a new worker has
+// registered its function, and at most for [health.CrashWindow].
+func (p *Pool) AddLost(w *Worker, cause error) {
 	const maxLost = 100
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if lost.Function != "" {
-		p.lost = append(p.lost[max(len(p.lost)-maxLost+1, 0):], lost)
+	if p.successions[w] != nil || len(w.groups) == 0 {
+		return
 	}
+	lost := Lost{Address: w.RemoteAddr(), Cause: cause.Error(), at: time.Now()}
+	for g := range w.groups {
+		lost.Function = min(cmp.Or(lost.Function, g.name), g.name)
+	}
+	p.lost = append(p.lost[max(len(p.lost)-maxLost+1, 0):], lost)
 }
 
 // replaceLost drops the record of one lost worker that new offers stand in for. The caller holds p.mu.

@@ -201,7 +201,6 @@ func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
 // Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
 func (p *Pool) Disconnect(w *Worker, cause error) int {
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
-	loss := p.describeLoss(w, cause)
 	p.removing.Lock()
 	w.mu.Lock()
 	w.disconnected = lost
@@ -221,7 +220,6 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	var crashed map[string]*rpcerr.Error
 	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
 		crashed = blame(calls, lost)
-		p.addLost(loss)
 	}
 	for u, c := range calls {
 		switch {

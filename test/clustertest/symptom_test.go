@@ -151,12 +151,12 @@ func TestSlowNetworkIsAProblem(t *testing.T) {
 		keepCalling(t, 100*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
 		testkit.Pass(time.Minute)
 		wantProblems(t, c.Node(0))
-		for range 50 { // which delays messages
+		keepCalling(t, 405*time.Millisecond, func(context.Context) { // which delays messages
 			c.Node(1).Freeze()
 			testkit.Pass(400 * time.Millisecond)
 			c.Node(1).Thaw()
-			testkit.Pass(5 * time.Millisecond)
-		}
+		})
+		testkit.Pass(20 * time.Second)
 		wantProblems(t, c.Node(0), "f is slower than before for callers on node-0")
 	})
 }
@@ -202,7 +202,9 @@ func TestRefusedCallersAndFullNode(t *testing.T) {
 		n := c.Node(0)
 		for range 5 {
 			wantProblems(t, n)
-			_, _ = n.Client(mpreg.WithToken("secret")).Call(t.Context(), "echo", 1)
+			stranger := n.Client(mpreg.WithToken("secret"))
+			_, _ = stranger.Call(t.Context(), "echo", 1)
+			testkit.Must(t, stranger.Close())
 		}
 		wantProblems(t, n, "Callers are refused (unauthenticated) on node-0")
 		if text := fmt.Sprint(n.Server().Status().Symptoms); strings.Contains(text, "secret") {
