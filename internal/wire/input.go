@@ -58,8 +58,12 @@ func (in *Input) Claim() Source {
 // Claimed reports whether a function has started to read the stream. in may be nil.
 func (in *Input) Claimed() bool { return in != nil && in.claimed.Load() }
 
-// CountRead records that the function has read from the stream.
-func (in *Input) CountRead() { in.reads.Add(1) }
+// CountRead records that the function has read from the stream. in may be nil.
+func (in *Input) CountRead() {
+	if in != nil {
+		in.reads.Add(1)
+	}
+}
 
 // Reads returns how often it has. in may be nil.
 func (in *Input) Reads() int64 {
