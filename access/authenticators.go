@@ -18,7 +18,7 @@ import (
 //   - empty, to find that URL in the discovery document of issuedBy
 //
 // JWT makes no request. It returns an error if issuedBy or audience is empty, or if the file or URL
-// is invalid. Tokens may be up to 30 seconds early or late. See docs/guides/identity-providers.md.
+// is invalid. Tokens may be up to 30 seconds early or late. See docs/guides/authentication.md.
 //
 // identity maps the claims of a valid token to the caller's identity, or rejects the caller
 // with an error. Unless it sets [mpreg.Identity.Expires], the connection needs a new token when

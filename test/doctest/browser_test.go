@@ -14,7 +14,7 @@ import (
 
 // TestOrigin checks that the page in the JavaScript guide can connect with the setting shown, and not without.
 func TestOrigin(t *testing.T) {
-	section := read(t, "docs/guides/javascript.md").section(t, "Browsers")
+	section := read(t, "docs/guides/clients.md").section(t, "Browsers")
 	page := regexp.MustCompile("server\\sis\\sat\\s`(.*?)`").FindStringSubmatch(section.text)
 	setting := regexp.MustCompile(`^MPREG_ALLOWED_ORIGINS=(\S+) mpreg serve$`).FindStringSubmatch(section.block(t, "sh"))
 	if page == nil || setting == nil {

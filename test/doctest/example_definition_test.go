@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/definitions.md.
+// These examples back docs/guides/functions.md.
 
 type Money struct {
 	Cents    int64  `json:"cents"`

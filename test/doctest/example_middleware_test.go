@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/middleware.md.
+// These examples back docs/guides/embedding.md.
 
 func Example_guideInterceptor() {
 	logCalls := func(next mpreg.Invoker) mpreg.Invoker {

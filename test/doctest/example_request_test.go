@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/fan-out.md.
+// These examples back docs/guides/call-graphs.md.
 
 func Example_guideAtEach() {
 	server, client, stop := serve(mpreg.Config{})

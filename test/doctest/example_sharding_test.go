@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/sharding.md, and the host service of docs/guides/shutdown.md.
+// These examples back docs/guides/sharding.md, and the host service of docs/guides/embedding.md.
 
 type hitLimiter struct{ hits atomic.Int64 }
 

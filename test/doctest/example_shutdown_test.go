@@ -10,7 +10,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// This example backs docs/guides/shutdown.md.
+// This example backs docs/guides/embedding.md.
 
 func Example_guideShutdown() {
 	server, err := mpreg.NewServer(mpreg.Config{}, quiet)

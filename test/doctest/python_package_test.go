@@ -15,7 +15,7 @@ func TestPythonPackage(t *testing.T) {
 	python := testkit.CurrentPython(t, "pip", "setuptools")
 	git := testkit.Program(t, "MPREG_TEST_HISTORY", "git")
 	command := read(t, "clients/python/README.md").blocks("sh")[0]
-	if guide := read(t, "docs/guides/python.md").blocks("sh")[0]; guide != command {
+	if guide := read(t, "docs/guides/clients.md").section(t, "Python").blocks("sh")[0]; guide != command {
 		t.Errorf("the guide has %q, and the package's README %q", guide, command)
 	}
 	repository, site := t.TempDir(), t.TempDir()
