@@ -96,19 +96,19 @@ groups:
 
       # The next four repeat what nodes find wrong with themselves. "mpreg top" and the web UI add the cause.
       - alert: MpregCallersRefused
-        expr: mpreg_symptoms{kind="refused"}
+        expr: mpreg_symptoms{kind=~"refused|canceled", subject!~"in_flight.*|max_concurrent"}
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} turns callers away: {{ $labels.subject }}"
-          description: They fail to connect or to authenticate. "mpreg top" shows the latest error.
+          summary: "Calls to {{ $labels.instance }} are {{ $labels.kind }}: {{ $labels.subject }}"
+          description: Callers fail to connect or to authenticate, or give up more often than before. "mpreg top" shows the details.
 
       - alert: MpregSlowerThanBefore
         expr: max by (job, instance, subject) (mpreg_symptoms{kind=~"slow|hung"})
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.subject }} is much slower than before on {{ $labels.instance }}"
+          summary: "{{ $labels.subject }} is hung or much slower than before on {{ $labels.instance }}"
           description: A queue may be growing, a call may be hung, or the network may be slow. "mpreg top" lists a slow dependency first.
 
       # MpregMemberLost, MpregClusterDivided and MpregNodeNotReady cover the excluded subjects.
@@ -247,7 +247,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is rejecting requests: {{ $labels.limit }}"
-          description: Add nodes, or raise the limit if the node has memory to spare.
+          description: Add nodes, or raise the limit if the node has memory to spare. A worker that declines calls as busy counts as max_concurrent.
 
       - alert: MpregRetriesSpent
         expr: mpreg_retry_budget < 1

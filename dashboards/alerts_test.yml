@@ -103,7 +103,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: a, limit: in_flight}
             exp_annotations:
               summary: "a is rejecting requests: in_flight"
-              description: Add nodes, or raise the limit if the node has memory to spare.
+              description: Add nodes, or raise the limit if the node has memory to spare. A worker that declines calls as busy counts as max_concurrent.
 
   - name: a node that has spent its retries
     interval: 30s
@@ -542,14 +542,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, kind: refused, subject: tls}
             exp_annotations:
-              summary: 'a turns callers away: tls'
-              description: They fail to connect or to authenticate. "mpreg top" shows the latest error.
+              summary: 'Calls to a are refused: tls'
+              description: Callers fail to connect or to authenticate, or give up more often than before. "mpreg top" shows the details.
       - eval_time: 8m
         alertname: MpregSlowerThanBefore
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, subject: f}
             exp_annotations:
-              summary: 'f is much slower than before on a'
+              summary: 'f is hung or much slower than before on a'
               description: A queue may be growing, a call may be hung, or the network may be slow. "mpreg top" lists a slow dependency first.
       - eval_time: 8m
         alertname: MpregNotWorking

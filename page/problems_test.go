@@ -45,7 +45,7 @@ func TestProblems(t *testing.T) {
 		},
 		"unknown names": func(b *browser) {
 			b.script(defineError + `const junk = ["j1", "j2", "j3", "j4", "j5"];
-				start("a", [{name: "pay", locs: [], took: took(20), failed: 1, errors: 1},
+				start("a", [{name: "pay", locs: [], took: took(20), failed: 6, errors: 6},
 					...["", ...junk].map((name) => ({name, locs: [], errors: 2, unroutable: 2}))], {
 					errors: [...junk.map((name, i) => error(name, 1001, name, "a", 5 - i)),
 						error("pay", 1003, "first", "a", 9), error("pay", 1003, "second", "a", 8), error("pay", 1003, "repeated", "a", 10, 7)]});`)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
@@ -227,4 +228,25 @@ func (ix *entryIndex) predecessors(p *provider, running *providerIndex) []*entry
 		return nil
 	}
 	return best.entries
+}
+
+// A problem is a breaking change, or a node that could not be checked.
+type problem struct {
+	Function string   `json:"function,omitempty"`
+	Locs     []string `json:"locs,omitempty"`
+	Nodes    []string `json:"nodes,omitempty"`
+	Field    string   `json:"field,omitempty"`
+	Message  string   `json:"message"`
+}
+
+func (p problem) String() string {
+	subject := offer{Name: p.Function, Locs: p.Locs}.String()
+	if len(p.Nodes) > 0 {
+		on := " on node "
+		if len(p.Nodes) > 1 {
+			on = " on nodes "
+		}
+		subject = strings.TrimPrefix(subject+on+strings.Join(p.Nodes, ", "), " on ")
+	}
+	return subject + ": " + contract.Difference{Field: p.Field, Problem: p.Message}.String()
 }

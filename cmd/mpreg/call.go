@@ -19,8 +19,9 @@ import (
 
 type callCommand struct {
 	callFlags
-	Each   []string `sep:"none" placeholder:"L" help:"Call the function once per shard, and print the list of results. 'shard=*' means all locs that start with shard=. Repeatable."`
-	Stream bool     `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
+	Each          []string `sep:"none" placeholder:"L" help:"Call the function once per shard, and print the list of results. 'shard=*' means all locs that start with shard=. Repeatable."`
+	RequireShards int      `placeholder:"N" help:"With --each, fail if there are fewer shards than this, or if one has lost its last provider."`
+	Stream        bool     `help:"Print stream items one per line as they arrive, instead of as a list at the end."`
 	inputFlags
 	target
 	Fun  string   `arg:"" help:"Function name."`
@@ -33,6 +34,7 @@ type callFlags struct {
 	Kw     []string `sep:"none" placeholder:"K=JSON" help:"Keyword argument. A value that is not valid JSON is sent as a string. Repeatable."`
 	Prefer []string `sep:"none" placeholder:"L" help:"Prefer providers with this loc, and fall back to others if they are down or overloaded. Repeatable."`
 	Key    string   `placeholder:"KEY" help:"Routing key. Calls with the same key go to the same node while it is up."`
+	Header []string `sep:"none" placeholder:"NAME=VALUE" help:"Request header. Repeatable."`
 }
 
 // Help shows what the flags don't.
@@ -61,6 +63,9 @@ func (c *callCommand) Run(ctx context.Context, std stdio) error {
 	defer client.Close()
 	if len(c.Each) > 0 {
 		return c.fanOut(ctx, client, args, std)
+	}
+	if c.RequireShards != 0 {
+		return usageError{errors.New("--require-shards needs --each")}
 	}
 	input, err := c.openInput(std)
 	if err != nil {
@@ -114,6 +119,9 @@ func (c *callCommand) fanOut(ctx context.Context, client *mpreg.Client, args []a
 	}
 	request := mpreg.NewRequest()
 	command := request.Add(c.Fun, args...).AtEach(c.Each...)
+	if c.RequireShards != 0 {
+		command.RequireShards(c.RequireShards)
+	}
 	attempt := func(ctx context.Context) error {
 		response, err := client.Do(ctx, request)
 		if err != nil {
@@ -144,7 +152,15 @@ func (c *callFlags) prepare(t *target, function string, words []string) (*mpreg.
 	if err != nil {
 		return nil, nil, usageError{err}
 	}
-	client, err := t.client(mpreg.At(c.Loc...), mpreg.Prefer(c.Prefer...), mpreg.Key(c.Key))
+	options := []mpreg.ClientOption{mpreg.At(c.Loc...), mpreg.Prefer(c.Prefer...), mpreg.Key(c.Key)}
+	for _, header := range c.Header {
+		name, value, ok := strings.Cut(header, "=")
+		if !ok || name == "" {
+			return nil, nil, usageError{errors.New("--header must have the form NAME=VALUE")} // it may be a secret
+		}
+		options = append(options, mpreg.Header(name, value))
+	}
+	client, err := t.client(options...)
 	return client, args, err
 }
 

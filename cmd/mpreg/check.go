@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
@@ -30,27 +29,6 @@ The exit status is 1 for a breaking change, 2 for an invalid file, and 3 if a no
 
   mpreg check --save functions.json
   mpreg check functions.json --context staging`
-}
-
-// A problem is a breaking change, or a node that could not be checked.
-type problem struct {
-	Function string   `json:"function,omitempty"`
-	Locs     []string `json:"locs,omitempty"`
-	Nodes    []string `json:"nodes,omitempty"`
-	Field    string   `json:"field,omitempty"`
-	Message  string   `json:"message"`
-}
-
-func (p problem) String() string {
-	subject := offer{Name: p.Function, Locs: p.Locs}.String()
-	if len(p.Nodes) > 0 {
-		on := " on node "
-		if len(p.Nodes) > 1 {
-			on = " on nodes "
-		}
-		subject = strings.TrimPrefix(subject+on+strings.Join(p.Nodes, ", "), " on ")
-	}
-	return subject + ": " + contract.Difference{Field: p.Field, Problem: p.Message}.String()
 }
 
 // Run saves or checks the description.

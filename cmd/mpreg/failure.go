@@ -241,12 +241,6 @@ func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 	}
 }
 
-func encoder(w io.Writer) *json.Encoder {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	return e
-}
-
 // warn prints a problem that does not stop the command.
 func (t *target) warn(w io.Writer, text string) {
 	text = withoutPrefix(text)

@@ -4,7 +4,7 @@
 // and tracks the work that a drain waits for. A [Quota] keeps one client from starving the others.
 // A [Semaphore] limits the concurrent calls of one function. Calls wait for it, or for a worker, in a [Queue].
 //
-// Far from the limits, a request takes its slot and bytes from its processor's reserve, without a node-wide lock.
+// Far from the limits, a request takes its slot and bytes from its processor's cache, without a node-wide lock.
 //
 // On every transport, a request's memory is charged to an [Upload] while it arrives, to a [Ticket]
 // while it runs, and as unread until its response is written. A [Reservation] delays a call whose

@@ -10,7 +10,7 @@ import (
 // A Kind is a class of problems. The web UI shows it as a label.
 type Kind string
 
-// The kinds of problems. docs/operations/troubleshooting.md says when each is listed.
+// The kinds of problems. docs/operations/troubleshooting.md says when each is listed. A symptom keeps its own kind.
 const (
 	NoProvider      Kind = "no provider"
 	Unroutable      Kind = "unroutable"
@@ -28,9 +28,6 @@ const (
 	NodeCrashLoop   Kind = "crash loop"
 	WorkerCrashLoop Kind = "worker crash loop"
 	Certificate     Kind = "certificate"
-	Refused         Kind = "refused"
-	Down            Kind = "down"
-	Limit           Kind = "limit"
 )
 
 // A Problem is something in a cluster that needs an operator's attention. Its texts quote names and messages, which

@@ -41,8 +41,14 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 		first := byKey[key][0]
 		p := &Problem{Key: key, Kind: Kind(first.Kind), Detail: first.Detail, Message: first.Cause, Function: first.Function}
 		if i := slices.IndexFunc(functions, func(f *function) bool { return f.name == p.Function }); i >= 0 && p.Function != "" {
-			p.Quotes = true
-			functions[i].quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)
+			f := functions[i]
+			if first.Kind == health.Refused && f.rejected() != nil { // that problem says more
+				continue
+			}
+			p.Quotes = first.Kind == health.Down
+			if p.Quotes {
+				f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)
+			}
 		}
 		if !first.Since.IsZero() {
 			p.Detail = sentences(p.Detail, "It began "+age(s.Time.Sub(first.Since))+" ago.")

@@ -11,5 +11,5 @@
 //
 // An execution has no goroutine of its own; see package dispatch. Hedges, fetches, recomputations and lease renewal
 // use goroutines, and the execution waits for all of them. Everything but a function's context can come from a pool:
-// see [Memory] and [Execution.Confined].
+// see [Memory] and [Execution.Reuse].
 package engine

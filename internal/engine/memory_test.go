@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/engine/dispatch"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/engine/job"
@@ -64,7 +65,7 @@ func TestReusableMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 		e.Start(t.Context(), new(counter), StartOptions{Scratch: make([]byte, 64)})
-		if got := [2]bool{e.PrivateMessage(), e.Private()}; got != want || e.ScratchWanted() != 200 {
+		if got := [2]bool{e.Reuse() >= dispatch.ReuseMessage, e.Reuse() == dispatch.ReuseContext}; got != want || e.ScratchWanted() != 200 {
 			t.Errorf("%s: private message and context %v, want %v; wants %d bytes of scratch", function, got, want, e.ScratchWanted())
 		}
 	}
@@ -92,8 +93,8 @@ func TestAuthorizersAndReusableMemory(t *testing.T) {
 		}
 		responder := new(counter)
 		e.Start(t.Context(), responder, StartOptions{})
-		if responder.succeeded != 1 || e.PrivateMessage() != test.private || e.Private() != test.private {
-			t.Errorf("%s: %d successes, private message %t and context %t", name, responder.succeeded, e.PrivateMessage(), e.Private())
+		if responder.succeeded != 1 || (e.Reuse() == dispatch.ReuseContext) != test.private || e.Reuse() == dispatch.ReuseMessage {
+			t.Errorf("%s: %d successes, reuse level %d", name, responder.succeeded, e.Reuse())
 		}
 	}
 }
@@ -107,7 +108,7 @@ func TestObserverSeesOnlyContext(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.Start(t.Context(), new(counter), StartOptions{})
-	if !e.PrivateMessage() || e.Private() {
-		t.Errorf("private message %t and context %t, want only the message", e.PrivateMessage(), e.Private())
+	if e.Reuse() != dispatch.ReuseMessage {
+		t.Errorf("reuse level %d, want only the message", e.Reuse())
 	}
 }

@@ -112,7 +112,7 @@ func (q *Queue[T]) Next() (x T, ok bool, grant Amount) {
 	grant = q.consumeHeld(!ok)
 	if ok && e.size >= 0 {
 		q.held = Amount{Items: 1, Bytes: e.size}
-		q.window.handOver()
+		q.window.publish()
 	}
 	return e.value, ok, grant
 }

@@ -45,8 +45,8 @@ func (w *window) arrive(item Amount) bool {
 	return true
 }
 
-// handOver notes that the reader has got an item.
-func (w *window) handOver() {
+// publish notes that the reader has got an item.
+func (w *window) publish() {
 	if w.began.IsZero() {
 		w.began = time.Now()
 	}

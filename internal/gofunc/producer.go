@@ -102,7 +102,7 @@ func (p *Producer) close() {
 func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	if p.items == nil {
 		p.items = make(chan chunk.Item)
-		p.send = p.handOver
+		p.send = p.deliver
 		go p.run()
 	}
 	select {
@@ -118,8 +118,8 @@ func (p *Producer) Next(ctx context.Context) (codec.Value, error) {
 	return codec.Value{}, io.EOF
 }
 
-// handOver waits until Next takes an item.
-func (p *Producer) handOver(item chunk.Item) error {
+// deliver waits until Next takes an item.
+func (p *Producer) deliver(item chunk.Item) error {
 	select {
 	case p.items <- item:
 		return nil

@@ -7,11 +7,12 @@ import (
 
 // The kinds of a [Symptom].
 const (
-	Refused = "refused"
-	Slow    = "slow"
-	Hung    = "hung"
-	Down    = "down"
-	Limit   = "limit"
+	Refused  = "refused"
+	Canceled = "canceled"
+	Slow     = "slow"
+	Hung     = "hung"
+	Down     = "down"
+	Limit    = "limit"
 )
 
 // Symptom mirrors mpreg.Symptom.

@@ -44,8 +44,8 @@ func (c *httpCall) Filled() <-chan struct{} { return c.items.filled }
 
 // Flush implements [engine.Outbox].
 func (c *httpCall) Flush() error {
-	c.heartbeat.pause()
-	defer c.heartbeat.resume()
+	c.keepalive.pause()
+	defer c.keepalive.resume()
 	return c.items.flush(c.writeLines)
 }
 
@@ -86,12 +86,12 @@ func hasSpace(data []byte) bool {
 	return false
 }
 
-// startHeartbeat keeps proxies from closing an idle event stream. The first heartbeat sends the status, so
-// a call that fails sooner still gets its own. NDJSON has no heartbeat, because it has no syntax that every
+// startKeepalive keeps proxies from closing an idle event stream. The first keepalive sends the status, so
+// a call that fails sooner still gets its own. NDJSON has no keepalive, because it has no syntax that every
 // parser ignores.
-func (c *httpCall) startHeartbeat() {
+func (c *httpCall) startKeepalive() {
 	if c.accept == typeEvents && canFlush(c.w) {
-		c.heartbeat = newHeartbeat(c.handler.node.Config.PingInterval, func() {
+		c.keepalive = newKeepalive(c.handler.node.Config.PingInterval, func() {
 			c.beginStream()
 			_ = c.sendNow([]byte(": keep-alive\n\n")) // after a failed write, the server cancels the request
 		})

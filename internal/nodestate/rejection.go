@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/hook"
@@ -22,14 +23,15 @@ func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason st
 		reason = s.rejectionReason(e)
 	}
 	s.Counters.AddRejection(reason)
-	if event.Request == "" && event.Function == "" && s.Reached(Serving) { // Failures counts the others
+	beforeCall := event.Request == "" && event.Function == ""
+	if (beforeCall || rpcerr.IsLoadLimit(limit) && event.Function != "") && s.Reached(Serving) { // a retry may hide the latter from Failures
 		cause := e.Message
 		if event.Err != nil {
 			cause = event.Err.Error()
 		}
 		s.Refusals.Add(observe.Refusal{
-			Reason: reason, Cause: cause, Host: logging.HostOf(event.Peer),
-			OwnFault: e.Code == rpcerr.Unavailable || e.Code == rpcerr.ResourceExhausted,
+			Reason: reason, Cause: cause, Function: strings.Clone(event.Function), Host: logging.HostOf(event.Peer),
+			OwnFault: beforeCall && (e.Code == rpcerr.Unavailable || e.Code == rpcerr.ResourceExhausted),
 		})
 	}
 	observers := s.Observers.Snapshot()

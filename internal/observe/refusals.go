@@ -11,10 +11,11 @@ import (
 // refusalGap ends a series of refusals.
 const refusalGap = 30 * time.Second
 
-// A Refusal is the latest of a series of callers that were turned away for one reason, before they made a call.
+// A Refusal is the latest of a series of callers that were turned away for one reason.
 type Refusal struct {
 	Reason   string // one of a fixed set
 	Cause    string // fit for anyone who may read the node's status
+	Function string // empty if they had not made a call yet
 	Host     string
 	OwnFault bool // the node is at fault, and not the caller
 

@@ -65,7 +65,7 @@ func startChild(env *environment, spec *processSpec, succession *worker.Successi
 		launched: make(chan struct{}), retiring: make(chan struct{}), done: make(chan struct{}),
 	}
 	defer close(c.launched)
-	token := env.gateway.issue(c)
+	token := env.listener.issue(c)
 	p, err := c.start(spec.command(), token)
 	if err != nil {
 		c.finish(token, err)
@@ -83,7 +83,7 @@ func (c *child) start(cmd *exec.Cmd, token string) (*process.Process, error) {
 	node := c.env.node
 	c.name = process.Name(cmd)
 	c.publicName = process.PublicName(cmd)
-	cmd.Env = config.WorkerEnv(cmd.Env, c.env.gateway.url, token, node.Config.ClusterID)
+	cmd.Env = config.WorkerEnv(cmd.Env, c.env.listener.url, token, node.Config.ClusterID)
 	return process.Start(cmd, node.Log.With("worker", c.name))
 }
 
@@ -142,7 +142,7 @@ func (c *child) drain(p *process.Process) {
 // finish records the end of the process.
 func (c *child) finish(token string, err error) {
 	c.exit = exit{pid: c.pid, at: time.Now(), err: err}
-	c.env.gateway.revoke(token)
+	c.env.listener.revoke(token)
 	c.connections.close()
 	close(c.done)
 }

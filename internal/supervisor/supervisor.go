@@ -42,9 +42,9 @@ type processSpec struct {
 
 // environment is what all slots and children share.
 type environment struct {
-	node    *nodestate.State
-	gateway *gateway
-	running sync.WaitGroup // their goroutines
+	node     *nodestate.State
+	listener *listener
+	running  sync.WaitGroup // their goroutines
 
 	stopping, killed context.Context // processes are asked to exit, and are killed
 	stop, kill       context.CancelFunc
@@ -171,7 +171,7 @@ func (s *Supervisor) Wait(ctx context.Context) {
 	defer s.env.kill()
 	defer context.AfterFunc(ctx, s.env.kill)()
 	s.env.running.Wait()
-	s.env.gateway.close()
+	s.env.listener.close()
 }
 
 // startLocked starts the pending processes.
@@ -197,11 +197,11 @@ func (s *Supervisor) startLocked() error {
 
 // openLocked prepares for the first process.
 func (s *Supervisor) openLocked() error {
-	gateway, err := listen(s.node, s.sessions)
+	listener, err := listen(s.node, s.sessions)
 	if err != nil {
 		return err
 	}
-	env := &environment{node: s.node, gateway: gateway}
+	env := &environment{node: s.node, listener: listener}
 	env.stopping, env.stop = context.WithCancel(context.Background())
 	env.killed, env.kill = context.WithCancel(context.Background())
 	env.running.Go(func() { s.replacer.watch(env.stopping, s.allSlots) })

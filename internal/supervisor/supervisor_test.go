@@ -44,8 +44,8 @@ func TestSupervisorLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-started
-	if !strings.HasPrefix(s.env.gateway.url, "ws://127.0.0.1:") {
-		t.Errorf("listening on %s, want loopback", s.env.gateway.url)
+	if !strings.HasPrefix(s.env.listener.url, "ws://127.0.0.1:") {
+		t.Errorf("listening on %s, want loopback", s.env.listener.url)
 	}
 	s.Stop()
 	s.Wait(t.Context())
@@ -55,7 +55,7 @@ func TestSupervisorLifecycle(t *testing.T) {
 }
 
 func TestTokenPerProcess(t *testing.T) {
-	g := &gateway{tokens: make(map[string]*child)}
+	g := &listener{tokens: make(map[string]*child)}
 	running, exited := new(child), new(child)
 	valid, revoked := g.issue(running), g.issue(exited)
 	g.revoke(revoked)

@@ -44,9 +44,11 @@ type baseline struct {
 	median    time.Duration // of the latest batch
 	judged    time.Time
 	slowSince time.Time // zero unless that was slow
+
+	cancellations cancellations
 }
 
-// update reads the node's activity, and returns the functions that are slow or hung.
+// update reads the node's activity, and returns the functions that do worse than before.
 func (b *baselines) update(now time.Time, activity func() []observe.Activity) []health.Symptom {
 	if now.Sub(b.updated) < minSpacing {
 		return b.symptoms
@@ -67,7 +69,11 @@ func (b *baselines) update(now time.Time, activity func() []observe.Activity) []
 				entry = &baseline{halved: now}
 			}
 			entry.add(now, a.Took)
+			entry.cancellations.add(now, a)
 			b.entries[key] = entry
+			if s, found := entry.cancellations.symptom(now, a); found {
+				b.symptoms = append(b.symptoms, s)
+			}
 			if s, found := entry.symptom(now, a); found {
 				b.symptoms = append(b.symptoms, s)
 			}

@@ -116,12 +116,12 @@ func (m *Monitor) sample() []health.Symptom {
 	return list
 }
 
-// refusals finds the callers that are turned away before they make a call. Package diagnosis sees the others.
+// refusals finds the callers that are turned away before they make a call, or because a function is full.
 func (m *Monitor) refusals() (list []health.Symptom) {
 	for _, r := range m.Node.Refusals.Current() {
 		if r.Count >= minRefusals {
 			list = append(list, health.Symptom{
-				Kind: health.Refused, Subject: r.Reason, Critical: r.OwnFault, Since: r.First, Cause: r.Cause,
+				Kind: health.Refused, Subject: r.Reason, Function: r.Function, Critical: r.OwnFault, Since: r.First, Cause: r.Cause,
 				Summary: "Callers are refused (" + r.Reason + ")",
 				Detail:  fmt.Sprintf("%d times, last from %s.", r.Count, cmp.Or(r.Host, "this process")),
 			})
@@ -168,8 +168,8 @@ func (m *Monitor) workers() (list []finding) {
 		list = append(list, f)
 	}
 	for _, w := range m.Sessions.Workers().Lost() {
-		f := down("worker of "+w.Function, "A worker of "+w.Function+" was lost and has not returned", w.Cause)
-		f.Detail = "It had connected from " + w.Address + "."
+		f := down("worker of "+w.Function, "A worker of "+w.Function+" has lost its connection", w.Cause)
+		f.Detail = "It had connected from " + w.Address + ". It has not returned, or this keeps happening."
 		list = append(list, f)
 	}
 	if cause := m.Supervisor.ReplacementFailure(); cause != "" {

@@ -14,10 +14,11 @@ type Lost struct {
 	Address  string
 	Cause    string
 	at       time.Time
+	replaced bool
 }
 
-// AddLost records that w is about to be removed, although it has not said goodbye. The record lasts until a new worker has
-// registered its function, and at most for [health.CrashWindow].
+// AddLost records that w is about to be removed, although it has not said goodbye. The record lasts for
+// [health.CrashWindow].
 func (p *Pool) AddLost(w *Worker, cause error) {
 	const maxLost = 100
 	p.mu.Lock()
@@ -32,22 +33,31 @@ func (p *Pool) AddLost(w *Worker, cause error) {
 	p.lost = append(p.lost[max(len(p.lost)-maxLost+1, 0):], lost)
 }
 
-// replaceLost drops the record of one lost worker that new offers stand in for. The caller holds p.mu.
+// replaceLost marks the record of one lost worker that new offers stand in for. The caller holds p.mu.
 func (p *Pool) replaceLost(offers []workerOffer) {
 	offered := func(lost Lost) bool {
-		return slices.ContainsFunc(offers, func(o workerOffer) bool { return o.Function == lost.Function })
+		return !lost.replaced && slices.ContainsFunc(offers, func(o workerOffer) bool { return o.Function == lost.Function })
 	}
 	p.lost = slices.DeleteFunc(p.lost, Lost.expired)
 	if i := slices.IndexFunc(p.lost, offered); i >= 0 {
-		p.lost = slices.Delete(p.lost, i, i+1)
+		p.lost[i].replaced = true
 	}
 }
 
 func (l Lost) expired() bool { return time.Since(l.at) > health.CrashWindow }
 
-// Lost returns the workers that were recently lost, and have no successor.
-func (p *Pool) Lost() []Lost {
+// Lost returns the workers that were recently lost, if they have no successor or their function keeps losing workers.
+func (p *Pool) Lost() (list []Lost) {
+	const often, lately = 3, time.Minute
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(p.lost), Lost.expired)
+	p.lost = slices.DeleteFunc(p.lost, Lost.expired)
+	losses := make(map[string]int)
+	for _, lost := range p.lost {
+		losses[lost.Function]++
+		if !lost.replaced || losses[lost.Function] >= often && time.Since(lost.at) < lately {
+			list = append(list, lost)
+		}
+	}
+	return list
 }

@@ -161,6 +161,29 @@ func TestSlowNetworkIsAProblem(t *testing.T) {
 	})
 }
 
+func TestCallersThatGiveUpAreAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1)
+		c.Node(0).Server().MustRegister("f", func() { testkit.Pass(100 * time.Millisecond) })
+		client := c.Node(0).Client()
+		var calls, every atomic.Int64
+		every.Store(20)
+		keepCalling(t, 200*time.Millisecond, func(ctx context.Context) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			if calls.Add(1)%every.Load() == 0 {
+				time.AfterFunc(50*time.Millisecond, cancel)
+			}
+			_, _ = client.Call(ctx, "f")
+		})
+		testkit.Pass(time.Minute)
+		wantProblems(t, c.Node(0))
+		every.Store(3)
+		testkit.Pass(5 * time.Minute)
+		wantProblems(t, c.Node(0), "Callers give up on f on node-0")
+	})
+}
+
 func TestLostWorkerIsAProblemUntilReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFragileWorkers(t, idempotentF, 1)
@@ -168,9 +191,16 @@ func TestLostWorkerIsAProblemUntilReplaced(t *testing.T) {
 		synctest.Wait()
 		_ = victim.Close()
 		testkit.Pass(time.Minute)
-		wantProblems(t, f.Node(0), "A worker of f was lost and has not returned on node-0")
-		f.start(0, idempotentF)
+		wantProblems(t, f.Node(0), "A worker of f has lost its connection on node-0")
+		victim = f.start(0, idempotentF)
 		wantProblems(t, f.Node(0))
+		for range 6 {
+			_ = victim.Close()
+			testkit.Pass(time.Second)
+			victim = f.start(0, idempotentF)
+			testkit.Pass(7 * time.Second)
+		}
+		wantProblems(t, f.Node(0), "A worker of f has lost its connection on node-0")
 	})
 }
 
@@ -180,7 +210,7 @@ func TestEqualHalvesStayAProblem(t *testing.T) {
 		c.Partition([]int{0, 1}, []int{2, 3})
 		testkit.Pass(15 * time.Minute)
 		wantProblems(t, c.Node(0), "Lost members have not returned on node-0, node-1")
-		wantProblems(t, c.Node(2), "Connections to ws://node-0 fail on node-2, node-3", "Lost members have not returned on node-2, node-3")
+		wantProblems(t, c.Node(2), "Connections to the seed ws://node-0 fail on node-2, node-3", "Lost members have not returned on node-2, node-3")
 		c.Heal()
 		c.WaitConverged()
 		wantProblems(t, c.Node(0))

@@ -84,6 +84,9 @@ func callArguments(cmd command, r request) []string {
 	for key, arg := range cmd.Kwargs {
 		args = append(args, "--kw="+key+"="+string(arg))
 	}
+	for name, value := range r.headers {
+		args = append(args, "--header="+name+"="+value)
+	}
 	for _, shard := range cmd.AtEach {
 		args = append(args, "--each="+shard)
 	}

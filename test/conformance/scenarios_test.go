@@ -228,10 +228,6 @@ var exclusions = []exclusion{
 		[]string{bare}, "The profile has no credentials and no metrics.",
 	},
 	{
-		[]string{"context/headers", "context/printed"},
-		[]string{"cli"}, "Gap: the caller cannot send request headers yet.",
-	},
-	{
 		[]string{"input/unsupported", "input/denied", "input-stream/rejected", "input-stream/bad-arguments"},
 		[]string{"cli"}, "A pipe accepts input before the process reads it.",
 	},

@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back the sections on input streams in docs/guides/streaming.md and fan-out.md.
+// These examples back the sections on input streams in docs/guides/streaming.md and call-graphs.md.
 
 func Example_guideInputStreams() {
 	server, client, stop := serve(mpreg.Config{})

@@ -13,7 +13,7 @@
 //   - The holder drops a result that is released, is not renewed in time, or whose coordinator is dead.
 //   - The consuming node fetches each part once and fills the holes before it calls the function.
 //     Without a link to the holder it dials one, uses a relay, or finally asks the node that sent the command.
-//   - The results of a draining node move to the coordinator; see handover.
+//   - The results of a draining node move to the coordinator; see migration.
 //
 // If a consumer cannot fetch a result, the coordinator first asks the holder itself; see confirmLoss. If the result
 // is gone, retrying the consumer elsewhere cannot help, so the coordinator recomputes it, after any of its inputs that

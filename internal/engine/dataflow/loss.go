@@ -38,7 +38,7 @@ func (l *loss) String() string {
 }
 
 // confirmLoss finds out whether a result that a consumer could not fetch is gone. The consumer may only have lacked a
-// route, or have met a handover. It returns nil if the consumer should try again.
+// route, or have met a migration. It returns nil if the consumer should try again.
 func (t *Table) confirmLoss(ctx context.Context, r *Record, lease *wire.Lease) *loss {
 	j := t.job
 	confirmed := &loss{cluster: t.leases.Cluster, holder: lease.Node}
@@ -49,7 +49,7 @@ func (t *Table) confirmLoss(ctx context.Context, r *Record, lease *wire.Lease) *
 			pause = min(2*pause, maxPause)
 		}
 		err := t.leases.Probe(ctx, lease)
-		if state := t.get(r); state.lease() != lease { // a handover has moved it
+		if state := t.get(r); state.lease() != lease { // a migration has moved it
 			return nil
 		}
 		if err == nil {

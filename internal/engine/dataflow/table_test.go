@@ -107,7 +107,7 @@ func TestLargeResultBecomesSplice(t *testing.T) {
 			t.Errorf("got %+v, want 1 and a local lease", in)
 		}
 		f.finish(2, large, false)
-		if held := f.Close(job.Carrier{}); held != 100 || f.Value(2).String() != large.String() || !f.Confined() {
+		if held := f.Close(job.Carrier{}); held != 100 || f.Value(2).String() != large.String() || f.RenewsLeases() {
 			t.Errorf("%d bytes are held for the result %v", held, f.Value(2))
 		}
 	})
@@ -122,7 +122,7 @@ func TestLeaseIsRenewedUntilLastConsumer(t *testing.T) {
 		f.finish(2, enginetest.JSON("1"), false)
 		<-time.After(resultstore.LeaseTTL)
 		f.wantNotices("renew", "renew", "renew", "release")
-		if f.Confined() {
+		if !f.RenewsLeases() {
 			t.Error("a table with a timer is confined")
 		}
 	})

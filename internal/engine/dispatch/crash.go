@@ -17,7 +17,7 @@ import (
 // crashCounts holds the sums of a request by the names of its commands and elements. It is safe for concurrent use.
 type crashCounts struct {
 	byName atomic.Pointer[sync.Map] // of int; nil until a worker has crashed
-	kept   atomic.Bool              // see Request.expectResend
+	kept   atomic.Bool              // see Request.expectRetry
 }
 
 func (c *crashCounts) any() bool { return c.byName.Load() != nil }
@@ -80,10 +80,10 @@ func (r *Request) withCrashes(command string, e *rpcerr.Error) *rpcerr.Error {
 	return e
 }
 
-// expectResend keeps the sums of a request whose command fails with e, if its client may send it again and that could
+// expectRetry keeps the sums of a request whose command fails with e, if its client may send it again and that could
 // reach another worker. took is the duration of its last attempt.
-func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error, took time.Duration) {
-	if !r.crashes.any() || e.Code != rpcerr.Unavailable || !r.mayBeResent() {
+func (r *Request) expectRetry(cmd *wire.Command, e *rpcerr.Error, took time.Duration) {
+	if !r.crashes.any() || e.Code != rpcerr.Unavailable || !r.mayBeRetried() {
 		return
 	}
 	waits := r.job.Request.WaitForRoute || rpcerr.IsRestarting(e)
@@ -91,19 +91,19 @@ func (r *Request) expectResend(cmd *wire.Command, e *rpcerr.Error, took time.Dur
 		return
 	}
 	if already := r.crashes.kept.Swap(true); !already {
-		r.dispatcher.resends.add(r.job, r.crashes.byName.Load(), took)
+		r.dispatcher.failed.add(r.job, r.crashes.byName.Load(), took)
 	}
 }
 
 // inheritCrashes gives a request that is sent again the sums of its previous attempt.
 func (r *Request) inheritCrashes() {
-	if r.dispatcher.resends.count.Load() > 0 && r.mayBeResent() {
-		r.crashes.byName.Store(r.dispatcher.resends.take(r.job))
+	if r.dispatcher.failed.count.Load() > 0 && r.mayBeRetried() {
+		r.crashes.byName.Store(r.dispatcher.failed.take(r.job))
 	}
 }
 
-// mayBeResent reports whether sums are kept for the request's client. One that has a count of its own fails with its first
+// mayBeRetried reports whether sums are kept for the request's client. One that has a count of its own fails with its first
 // crash, and is not sent again.
-func (r *Request) mayBeResent() bool {
+func (r *Request) mayBeRetried() bool {
 	return !r.hints.SentOnce && r.job.Origin.Node == "" && r.job.Request.Crashes.Count == 0
 }

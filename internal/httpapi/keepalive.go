@@ -2,19 +2,19 @@ package httpapi
 
 import "time"
 
-// A heartbeat calls a function after each interval in which it was not paused. The function never runs
-// during a pause, so it can share a response with the heartbeat's owner. A nil heartbeat does nothing.
+// A keepalive calls a function after each interval in which it was not paused. The function never runs
+// during a pause, so it can share a response with the keepalive's owner. A nil keepalive does nothing.
 // The methods are not safe for concurrent use.
-type heartbeat struct {
+type keepalive struct {
 	interval time.Duration
 	timer    *time.Timer
 	halt     chan struct{} // received by the timer's goroutine between beats
 	paused   bool
 }
 
-// newHeartbeat starts a heartbeat. The caller must pause it in the end.
-func newHeartbeat(interval time.Duration, beat func()) *heartbeat {
-	h := &heartbeat{interval: interval, halt: make(chan struct{})}
+// newKeepalive starts a keepalive. The caller must pause it in the end.
+func newKeepalive(interval time.Duration, beat func()) *keepalive {
+	h := &keepalive{interval: interval, halt: make(chan struct{})}
 	h.timer = time.AfterFunc(interval, func() {
 		for {
 			beat()
@@ -28,8 +28,8 @@ func newHeartbeat(interval time.Duration, beat func()) *heartbeat {
 	return h
 }
 
-// pause stops the heartbeat, and waits for a beat in progress.
-func (h *heartbeat) pause() {
+// pause stops the keepalive, and waits for a beat in progress.
+func (h *keepalive) pause() {
 	if h == nil || h.paused {
 		return
 	}
@@ -40,7 +40,7 @@ func (h *heartbeat) pause() {
 }
 
 // resume starts a new interval after a pause.
-func (h *heartbeat) resume() {
+func (h *keepalive) resume() {
 	if h != nil {
 		h.paused = false
 		h.timer.Reset(h.interval)

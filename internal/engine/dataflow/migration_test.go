@@ -39,7 +39,7 @@ func TestResultOfDrainingNodeIsMovedOnce(t *testing.T) {
 	})
 }
 
-func TestHandoverIsRetried(t *testing.T) {
+func TestMigrationIsRetried(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
@@ -52,7 +52,7 @@ func TestHandoverIsRetried(t *testing.T) {
 	})
 }
 
-func TestHandoverGivesUp(t *testing.T) {
+func TestMigrationGivesUp(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
@@ -64,7 +64,7 @@ func TestHandoverGivesUp(t *testing.T) {
 	})
 }
 
-func TestHandoverWaitsForRoom(t *testing.T) {
+func TestMigrationWaitsForRoom(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.job.Node.Config.MaxLeaseBytes = 150
 		other := f.leases.Store.Hold(large, resultstore.UntilReleased, "self")
@@ -80,8 +80,8 @@ func TestHandoverWaitsForRoom(t *testing.T) {
 	})
 }
 
-// A lease that a handover creates during a rerun never expires, so the rerun's result must release it.
-func TestHandoverDuringRerunLeaksNothing(t *testing.T) {
+// A lease that a migration creates during a rerun never expires, so the rerun's result must release it.
+func TestMigrationDuringRerunLeaksNothing(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.rerunsSlowly()
 		f.finish(0, f.holder.Lease(1), true)

@@ -17,12 +17,12 @@ func servingController(slots int, bytes int64) *Controller {
 	return New(node)
 }
 
-// stock puts slots and bytes in every reserve, as requests on all processors would.
+// stock puts slots and bytes in every cache, as requests on all processors would.
 func stock(c *Controller, slots, bytes int64) {
 	c.anyOpen.Store(true)
-	for i := range c.reserves {
-		c.reserves[i].reopen()
-		c.reserves[i].apply(counts{running: -slots, bytes: -bytes})
+	for i := range c.caches {
+		c.caches[i].reopen()
+		c.caches[i].apply(counts{running: -slots, bytes: -bytes})
 		c.running.Add(slots)
 		c.bytes.Add(bytes)
 	}
@@ -60,8 +60,8 @@ func TestCallSharesNothing(t *testing.T) {
 	}
 }
 
-// TestLimitsAreExactWithReserves fills a node from many goroutines, again and again.
-func TestLimitsAreExactWithReserves(t *testing.T) {
+// TestLimitsAreExactWithCaches fills a node from many goroutines, again and again.
+func TestLimitsAreExactWithCaches(t *testing.T) {
 	const size, want = 10, 200
 	for name, c := range map[string]*Controller{
 		"slots": servingController(want, 1<<30), "bytes": servingController(1<<20, want*size),
@@ -95,8 +95,8 @@ func TestLimitsAreExactWithReserves(t *testing.T) {
 	}
 }
 
-// TestReservesCauseNoRejection has exactly as many callers as the node has slots.
-func TestReservesCauseNoRejection(t *testing.T) {
+// TestCachesCauseNoRejection has exactly as many callers as the node has slots.
+func TestCachesCauseNoRejection(t *testing.T) {
 	c := servingController(goroutines, goroutines*40)
 	concurrently(func() {
 		for range 1000 {
@@ -110,7 +110,7 @@ func TestReservesCauseNoRejection(t *testing.T) {
 	})
 }
 
-func TestDrainWaitsForReserves(t *testing.T) {
+func TestDrainWaitsForCaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := servingController(1<<10, 1<<30)
 		stock(c, 1, 100)

@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// maxMoves limits the concurrent fetches of one handover. Each takes a round trip, and a fan-out may have thousands of
+// maxMoves limits the concurrent fetches of one migration. Each takes a round trip, and a fan-out may have thousands of
 // results to move within the holder's drain timeout.
 const maxMoves = 32
 
@@ -24,11 +24,11 @@ const (
 // maxHolderAttempts is the number of such attempts that outlast a lease. If all of them fail, so did its renewals.
 const maxHolderAttempts = int(resultstore.LeaseTTL/maxPause) + 3
 
-// A handover moves a request's results from draining nodes to this one, so that they can stop. A result for which this
-// node has no room stays where it is, and its node waits as long as it can; the handover keeps trying meanwhile.
+// A migration moves a request's results from draining nodes to this one, so that they can stop. A result for which this
+// node has no room stays where it is, and its node waits as long as it can; the migration keeps trying meanwhile.
 //
 // It has one goroutine, which runs until stop.
-type handover struct {
+type migration struct {
 	table   *Table
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -39,9 +39,9 @@ type handover struct {
 	failures map[*wire.Lease]int // how often a move has failed
 }
 
-func startHandover(t *Table) *handover {
+func startMigration(t *Table) *migration {
 	ctx, cancel := context.WithCancel(context.Background())
-	h := &handover{
+	h := &migration{
 		table: t, cancel: cancel, wake: make(chan struct{}, 1),
 		nodes: make(map[string]bool), failures: make(map[*wire.Lease]int),
 	}
@@ -50,7 +50,7 @@ func startHandover(t *Table) *handover {
 }
 
 // add records that a node drains, or that it holds another result. It does not block.
-func (h *handover) add(node string) {
+func (h *migration) add(node string) {
 	h.mu.Lock()
 	h.nodes[node] = true
 	h.mu.Unlock()
@@ -61,12 +61,12 @@ func (h *handover) add(node string) {
 }
 
 // stop cancels the moves in progress and waits for them.
-func (h *handover) stop() {
+func (h *migration) stop() {
 	h.cancel()
 	h.running.Wait()
 }
 
-func (h *handover) run(ctx context.Context) {
+func (h *migration) run(ctx context.Context) {
 	var retry <-chan time.Time
 	pause := minPause
 	for {
@@ -87,7 +87,7 @@ func (h *handover) run(ctx context.Context) {
 }
 
 // remaining returns the leases that are still worth moving.
-func (h *handover) remaining() map[*Record]*wire.Lease {
+func (h *migration) remaining() map[*Record]*wire.Lease {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	leases := h.table.leasesOn(func(node string) bool { return h.nodes[node] })
@@ -97,7 +97,7 @@ func (h *handover) remaining() map[*Record]*wire.Lease {
 
 // moveAll tries once to move each result. It moves several at a time only if the node has memory to spare, and room
 // for all of them.
-func (h *handover) moveAll(ctx context.Context, leases map[*Record]*wire.Lease) {
+func (h *migration) moveAll(ctx context.Context, leases map[*Record]*wire.Lease) {
 	t := h.table
 	slots := make(chan struct{}, maxMoves)
 	var moving atomic.Int64 // bytes
@@ -129,7 +129,7 @@ func (h *handover) moveAll(ctx context.Context, leases map[*Record]*wire.Lease) 
 	}
 }
 
-func (h *handover) countFailure(l *wire.Lease) {
+func (h *migration) countFailure(l *wire.Lease) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failures[l]++

@@ -14,8 +14,8 @@ import (
 	"github.com/mpreg/mpreg/internal/worker"
 )
 
-// gateway is the loopback server that the processes connect to. It is safe for concurrent use.
-type gateway struct {
+// listener is the loopback server that the processes connect to. It is safe for concurrent use.
+type listener struct {
 	url      string
 	sessions Sessions
 	server   *http.Server
@@ -28,13 +28,13 @@ type gateway struct {
 // socketKey is the context key of a request's net.Conn.
 type socketKey struct{}
 
-// listen returns a gateway that must be closed.
-func listen(node *nodestate.State, sessions Sessions) (*gateway, error) {
+// listen returns a listener that must be closed.
+func listen(node *nodestate.State, sessions Sessions) (*listener, error) {
 	l, err := new(net.ListenConfig).Listen(node.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("mpreg: node %s cannot listen for supervised workers: %w", node.Name(), err)
 	}
-	g := &gateway{url: "ws://" + l.Addr().String(), sessions: sessions, tokens: make(map[string]*child)}
+	g := &listener{url: "ws://" + l.Addr().String(), sessions: sessions, tokens: make(map[string]*child)}
 	g.server = &http.Server{
 		Handler:           http.HandlerFunc(g.serveWorker),
 		ReadHeaderTimeout: node.Config.HandshakeTimeout,
@@ -47,13 +47,13 @@ func listen(node *nodestate.State, sessions Sessions) (*gateway, error) {
 	return g, nil
 }
 
-func (g *gateway) close() {
+func (g *listener) close() {
 	_ = g.server.Close()
 	g.serving.Wait()
 }
 
 // serveWorker serves one connection.
-func (g *gateway) serveWorker(w http.ResponseWriter, r *http.Request) {
+func (g *listener) serveWorker(w http.ResponseWriter, r *http.Request) {
 	conn := &connection{closed: make(chan struct{})}
 	conn.socket, _ = r.Context().Value(socketKey{}).(net.Conn)
 	defer close(conn.closed)
@@ -72,7 +72,7 @@ func (g *gateway) serveWorker(w http.ResponseWriter, r *http.Request) {
 }
 
 // issue returns a token for c that is valid until it is revoked.
-func (g *gateway) issue(c *child) string {
+func (g *listener) issue(c *child) string {
 	token := rand.Text()
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -80,14 +80,14 @@ func (g *gateway) issue(c *child) string {
 	return token
 }
 
-func (g *gateway) revoke(token string) {
+func (g *listener) revoke(token string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.tokens, token)
 }
 
 // lookup returns the running process that has token, or nil.
-func (g *gateway) lookup(token string) *child {
+func (g *listener) lookup(token string) *child {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.tokens[token]

@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// resendWindow is how long after a failure an equal request counts as its retry. Clients retry at once, but with a new ID.
-	resendWindow = time.Second
+	// retryWindow is how long after a failure an equal request counts as its retry. Clients retry at once, but with a new ID.
+	retryWindow = time.Second
 
 	// timeoutRounding allows for clients that send whole milliseconds.
 	timeoutRounding = time.Millisecond
 
-	// maxResends limits the requests that are remembered. Further ones start from zero if they are sent again.
-	maxResends = 1 << 14
+	// maxFailedRequests limits the requests that are remembered. Further ones start from zero if they are sent again.
+	maxFailedRequests = 1 << 14
 )
 
 // A failedRequest is one that its client may send again.
@@ -31,29 +31,29 @@ type failedRequest struct {
 	took    time.Duration // at least
 }
 
-// mayBeResentAs reports whether an equal request with this timeout can be a retry. That has only the time that is left,
+// mayBeRetriedAs reports whether an equal request with this timeout can be a retry. That has only the time that is left,
 // whereas a new request has all of it again. The line is drawn halfway between the two.
-func (f *failedRequest) mayBeResentAs(timeout time.Duration) bool {
+func (f *failedRequest) mayBeRetriedAs(timeout time.Duration) bool {
 	if f.timeout == 0 || timeout == 0 {
 		return f.timeout == timeout
 	}
 	return timeout <= f.timeout-f.took/2+timeoutRounding
 }
 
-// resends holds the [crashCounts] of the requests that have just failed. It is safe for concurrent use.
-type resends struct {
+// failedRequests holds the [crashCounts] of the requests that have just failed. It is safe for concurrent use.
+type failedRequests struct {
 	count atomic.Int32 // so that requests need no lock while it is empty
 
 	mu       sync.Mutex
 	byCaller map[admission.CallerKey]map[uint64][]*failedRequest // then by fingerprint
 }
 
-func (t *resends) add(j *job.Job, counts *sync.Map, took time.Duration) {
+func (t *failedRequests) add(j *job.Job, counts *sync.Map, took time.Duration) {
 	failed := &failedRequest{counts: counts, timeout: j.Request.Timeout(), took: took}
 	caller, key := j.CallerKey(), fingerprint(j.Request)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.count.Load() >= maxResends {
+	if t.count.Load() >= maxFailedRequests {
 		return
 	}
 	if t.byCaller == nil {
@@ -64,13 +64,13 @@ func (t *resends) add(j *job.Job, counts *sync.Map, took time.Duration) {
 	}
 	t.byCaller[caller][key] = append(t.byCaller[caller][key], failed)
 	t.count.Add(1)
-	time.AfterFunc(resendWindow, func() {
+	time.AfterFunc(retryWindow, func() {
 		t.remove(caller, key, func(other *failedRequest) bool { return other == failed })
 	})
 }
 
 // take removes and returns the sums of the request that j may be a retry of, or nil.
-func (t *resends) take(j *job.Job) *sync.Map {
+func (t *failedRequests) take(j *job.Job) *sync.Map {
 	caller := j.CallerKey()
 	t.mu.Lock()
 	known := t.byCaller[caller] != nil
@@ -78,11 +78,11 @@ func (t *resends) take(j *job.Job) *sync.Map {
 	if !known {
 		return nil
 	}
-	return t.remove(caller, fingerprint(j.Request), func(f *failedRequest) bool { return f.mayBeResentAs(j.Request.Timeout()) })
+	return t.remove(caller, fingerprint(j.Request), func(f *failedRequest) bool { return f.mayBeRetriedAs(j.Request.Timeout()) })
 }
 
 // remove removes the oldest entry that matches, and returns its sums or nil.
-func (t *resends) remove(caller admission.CallerKey, key uint64, match func(*failedRequest) bool) *sync.Map {
+func (t *failedRequests) remove(caller admission.CallerKey, key uint64, match func(*failedRequest) bool) *sync.Map {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	requests := t.byCaller[caller]

@@ -1,6 +1,7 @@
 package mpreg
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -234,4 +235,103 @@ func ownOptions(c *wire.Command) *wire.CommandOptions {
 	}
 	c.Options = options
 	return options
+}
+
+// rejectOption returns an error if arg is an option or a list of options. The compiler accepts one as an argument,
+// and a codec might send it as an empty value.
+func rejectOption(arg any) error {
+	if what := describeOption(arg); what != "" {
+		return errors.New("it is " + what)
+	}
+	return nil
+}
+
+// describeOption says which kind of option x is and where it belongs. It returns "" for any other value.
+func describeOption(x any) string {
+	switch x.(type) {
+	case CallOption:
+		return "a call option, not an argument; pass it to Client.With"
+	case []CallOption:
+		return "a list of call options, not an argument; pass them to Client.With"
+	case Option, []Option:
+		return "an option of a client or node, not an argument; pass it to NewClient or NewServer"
+	case ClientOption, []ClientOption:
+		return "a client option, not an argument; pass it to NewClient"
+	case ServerOption, []ServerOption:
+		return "a server option, not an argument; pass it to NewServer"
+	case FuncOption, []FuncOption:
+		return "a function option, not an argument; pass it to Func"
+	}
+	return ""
+}
+
+// findOption is like rejectOption, but also looks inside arg. It is for an argument that could not be encoded.
+func findOption(arg any) error {
+	if err := rejectOption(arg); err != nil {
+		return err
+	}
+	if what := gofunc.FindPart(arg, describeOption); what != "" {
+		return fmt.Errorf("it contains %s", what)
+	}
+	return nil
+}
+
+// invocation is an Invocation with storage for its arguments.
+type invocation struct {
+	Invocation
+	inline  [2]Value // most calls have no more arguments
+	encoded []byte
+	packs   bool // positional arguments may be in wire.Packed
+}
+
+// encode encodes positional arguments, and keyword arguments if the last is Kwargs. Args has no
+// spare capacity, so an interceptor that appends to it changes no other slice.
+func (inv *invocation) encode(ctx context.Context, c codec.Codec, args []any) (err error) {
+	if n := len(args); n > 0 {
+		if last, ok := args[n-1].(Kwargs); ok {
+			args = args[:n-1]
+			inv.Kwargs = make(map[string]Value, len(last))
+			for key, arg := range last {
+				if inv.Kwargs[key], err = inv.encodeValue(c, arg); err != nil {
+					return unencodable(fmt.Sprintf("keyword %q", key), explainArgument(arg, err))
+				}
+			}
+		}
+	}
+	values := inv.inline[:]
+	if len(args) > len(values) {
+		values = make([]Value, len(args))
+	}
+	inv.Args = values[:len(args):len(args)]
+	for i, arg := range args {
+		if gofunc.IsIterator(arg) {
+			if inv.input != nil {
+				return unencodable(fmt.Sprintf("args[%d]", i), errSecondInput)
+			}
+			inv.input = newCallInput(ctx, arg, c)
+			inv.Args[i] = inv.input.Value()
+			continue
+		}
+		argCodec := c
+		if inv.packs && gofunc.PackableOf(reflect.TypeOf(arg)) != nil {
+			argCodec = wire.Packed
+		}
+		if inv.Args[i], err = inv.encodeValue(argCodec, arg); err != nil {
+			return unencodable(fmt.Sprintf("args[%d]", i), explainArgument(arg, err))
+		}
+	}
+	return nil
+}
+
+// encodeValue encodes one argument into the invocation's buffer.
+func (inv *invocation) encodeValue(c codec.Codec, arg any) (v Value, err error) {
+	if err := rejectOption(arg); err != nil {
+		return Value{}, err
+	}
+	inv.encoded, v, err = gofunc.AppendArgument(inv.encoded, c, arg)
+	return v, err
+}
+
+func unencodable(what string, err error) error {
+	return newError(InvalidArgument, ExecutedNo, "cannot encode %s: %w", what, err)
 }
