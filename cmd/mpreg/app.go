@@ -14,6 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // stdio is where a command reads and writes, so that tests can run it
@@ -22,7 +23,7 @@ type stdio struct {
 	in       io.Reader
 	out, err io.Writer
 
-	outDisplay, errDisplay *display // the terminals behind out and err; nil for a pipe or a file
+	outDisplay, errDisplay *screen.Display // the terminals behind out and err; nil for a pipe or a file
 }
 
 // app is the command line.
@@ -169,7 +170,7 @@ func report(w io.Writer, err error) {
 	if unparsed && strings.HasPrefix(text, `expected "<fun>`) {
 		text = "missing function name"
 	}
-	fmt.Fprintf(terminal{w}, "mpreg: %s\n", text)
+	fmt.Fprintf(screen.Escaping(w), "mpreg: %s\n", text)
 	if unparsed {
 		fmt.Fprintln(w, `run "mpreg --help" or "mpreg <command> --help" for usage`)
 	}

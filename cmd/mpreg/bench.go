@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 type benchCommand struct {
@@ -63,7 +64,7 @@ func (c *benchCommand) Run(ctx context.Context, std stdio) error {
 		return c.failed(err, false)
 	}
 	result := c.load(ctx, call)
-	if err := c.print(std.out, result, plainPicture(result.picture())); err != nil || result.Failed == 0 {
+	if err := c.print(std.out, result, screen.PlainPicture(result.picture())); err != nil || result.Failed == 0 {
 		return err
 	}
 	return fmt.Errorf("%d of %d calls failed", result.Failed, result.Calls)
@@ -170,7 +171,7 @@ func (r *benchResult) close(elapsed time.Duration) {
 	r.Histogram = r.took.buckets(12)
 }
 
-func briefMS(ms float64) string { return brief(seconds(ms / 1e3)) }
+func briefMS(ms float64) string { return screen.Brief(seconds(ms / 1e3)) }
 
 // mergeByLabel merges adjacent buckets whose bounds round to the same text.
 func mergeByLabel(buckets []bucket) (merged []bucket) {
@@ -184,20 +185,22 @@ func mergeByLabel(buckets []bucket) (merged []bucket) {
 	return merged
 }
 
-func (r *benchResult) picture() []row {
-	line := func(format string, args ...any) row { return row{plain.of(fmt.Sprintf(format, args...))} }
-	picture := []row{line("%s to %s in %s, concurrency %d: %s successful calls/s, %d failed",
-		callCount(r.Calls), r.Function, brief(seconds(r.Seconds)), r.Callers, amount(r.Rate), r.Failed)}
+func (r *benchResult) picture() []screen.Row {
+	line := func(format string, args ...any) screen.Row {
+		return screen.Row{screen.Plain.Of(fmt.Sprintf(format, args...))}
+	}
+	picture := []screen.Row{line("%s to %s in %s, concurrency %d: %s successful calls/s, %d failed",
+		callCount(r.Calls), r.Function, screen.Brief(seconds(r.Seconds)), r.Callers, screen.Amount(r.Rate), r.Failed)}
 	if len(r.Histogram) > 0 {
 		buckets := mergeByLabel(r.Histogram)
 		most := slices.MaxFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.Calls, b.Calls) }).Calls
-		bars := []row{titles("BELOW", "CALLS", "")}
+		bars := []screen.Row{screen.Titles("BELOW", "CALLS", "")}
 		for _, b := range buckets {
 			length := int((50*b.Calls + most - 1) / most) // a single call shows
-			bars = append(bars, row{plain.of(briefMS(b.Below)), plain.of(strconv.FormatInt(b.Calls, 10)), plain.of(strings.Repeat("▆", length))})
+			bars = append(bars, screen.Row{screen.Plain.Of(briefMS(b.Below)), screen.Plain.Of(strconv.FormatInt(b.Calls, 10)), screen.Plain.Of(strings.Repeat("▆", length))})
 		}
 		picture = append(picture, line("p50 %s  p90 %s  p99 %s  max %s", briefMS(r.P50), briefMS(r.P90), briefMS(r.P99), briefMS(r.Max)), nil)
-		picture = append(picture, grid("rrl", bars, unbounded)...)
+		picture = append(picture, screen.Grid("rrl", bars, screen.Unbounded)...)
 	}
 	for _, code := range slices.Sorted(maps.Keys(r.Errors)) {
 		picture = append(picture, nil, line("%d × %s, first error: %s", r.Errors[code].Calls, code, r.Errors[code].First))

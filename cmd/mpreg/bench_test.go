@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // TestLoad has a function of exactly 10 ms, in fake time.
@@ -38,7 +39,7 @@ func TestLoad(t *testing.T) {
 				counted += b.Calls
 			}
 			if r.Calls != row.calls || counted != row.calls || len(r.Histogram) > 12 || math.Abs(r.P50/row.p50-1) > 0.022 || r.Max != row.worst {
-				t.Errorf("%s:\n%s", name, plainPicture(r.picture()))
+				t.Errorf("%s:\n%s", name, screen.PlainPicture(r.picture()))
 			}
 		})
 	}

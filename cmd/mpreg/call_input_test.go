@@ -15,6 +15,8 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // startInputNode starts a node whose function "drain" reports how its input ended.
@@ -115,7 +117,7 @@ func TestInputProgress(t *testing.T) {
 		<-time.After(100 * time.Millisecond)
 		progress.stop()
 		want := "<25%, 1.0 MiB of 4.0 MiB, 10.0 MiB/s  a.bin<item\n<8.0 MiB, 40.0 MiB/s  a.bin<"
-		if got := strings.ReplaceAll(terminal.String(), "\r"+eraseLine, "<"); got != want {
+		if got := strings.ReplaceAll(terminal.String(), "\r"+screen.EraseLine, "<"); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

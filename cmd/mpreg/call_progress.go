@@ -6,6 +6,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // inputProgress shows on a terminal how much of an input stream has been read.
@@ -16,12 +18,12 @@ type inputProgress struct {
 	drawing sync.WaitGroup
 
 	mu      sync.Mutex // orders the writes to the terminal
-	display *display
+	display *screen.Display
 	visible bool
 }
 
 // showProgress draws the progress of input until stop is called. A short call shows nothing.
-func showProgress(d *display, input *inputFile) *inputProgress {
+func showProgress(d *screen.Display, input *inputFile) *inputProgress {
 	ctx, cancel := context.WithCancel(context.Background())
 	p := &inputProgress{input: input, started: time.Now(), cancel: cancel, display: d}
 	p.drawing.Go(func() {
@@ -43,27 +45,27 @@ func (p *inputProgress) stop() {
 func (p *inputProgress) draw() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	columns, _ := p.display.size()
-	p.display.send("\r" + eraseLine + p.line(time.Since(p.started)).text(columns-1, p.display.colour))
+	columns, _ := p.display.Size()
+	p.display.Send("\r" + screen.EraseLine + p.line(time.Since(p.started)).Text(columns-1, p.display.Colour))
 	p.visible = true
 }
 
 func (p *inputProgress) erase() {
 	if p.visible {
-		p.display.send("\r" + eraseLine)
+		p.display.Send("\r" + screen.EraseLine)
 		p.visible = false
 	}
 }
 
 // line describes the progress after the given time.
-func (p *inputProgress) line(elapsed time.Duration) row {
+func (p *inputProgress) line(elapsed time.Duration) screen.Row {
 	read, size := p.input.read.Load(), p.input.size
 	amount := byteSize(read)
 	if size > 0 && read <= size { // a file may grow
 		amount = fmt.Sprintf("%d%%, %s of %s", 100*read/size, amount, byteSize(size))
 	}
 	rate := byteSize(int64(float64(read) / elapsed.Seconds()))
-	return row{plain.of(amount), faint.of(", " + rate + "/s  " + p.input.name)}
+	return screen.Row{screen.Plain.Of(amount), screen.Faint.Of(", " + rate + "/s  " + p.input.name)}
 }
 
 // above returns a writer for whole lines of output that may go to the same terminal as the progress.

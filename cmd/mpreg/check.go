@@ -10,8 +10,11 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/registry/contract"
 )
+
+//nolint:depguard // shares its rules with Def.Check
 
 type checkCommand struct {
 	target
@@ -82,7 +85,7 @@ func (c *checkCommand) save(ctx context.Context, std stdio) error {
 		return err
 	case len(unchecked) > 0:
 		for _, p := range unchecked {
-			c.warn(std.err, "nothing saved: "+printable(p.String()))
+			c.warn(std.err, "nothing saved: "+screen.Printable(p.String()))
 		}
 		return errUnwell
 	case len(reports) == 0:
@@ -155,7 +158,7 @@ func uncheckedNodes(members []contract.Member, reports []contract.Report) []prob
 // write prints the problems, or summary if there are none.
 func (c *checkCommand) write(w io.Writer, breaking, unchecked []problem, summary string) error {
 	if c.Output == "json" {
-		return encoder(terminal{w}).Encode(map[string]any{
+		return encoder(screen.Escaping(w)).Encode(map[string]any{
 			"ok":        len(breaking)+len(unchecked) == 0,
 			"breaking":  append([]problem{}, breaking...),
 			"unchecked": append([]problem{}, unchecked...),
@@ -163,7 +166,7 @@ func (c *checkCommand) write(w io.Writer, breaking, unchecked []problem, summary
 	}
 	var text bytes.Buffer
 	for _, p := range slices.Concat(breaking, unchecked) {
-		fmt.Fprintln(&text, printable(p.String()))
+		fmt.Fprintln(&text, screen.Printable(p.String()))
 	}
 	if text.Len() == 0 {
 		fmt.Fprintln(&text, summary)

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // The scripts ask this command for the words that fit. So they never fall behind
@@ -180,7 +182,7 @@ func (l *typedLine) values(ctx context.Context, v *kong.Value) []suggestion {
 	case v.Name == "context":
 		if file, err := readContexts(); err == nil {
 			for _, name := range file.names() {
-				list = append(list, suggestion{name, printable(file.Contexts[name].URL)})
+				list = append(list, suggestion{name, screen.Printable(file.Contexts[name].URL)})
 			}
 		}
 	case v.Name == "node":
@@ -206,7 +208,7 @@ func (l *typedLine) ask(ctx context.Context, command ...string) []suggestion {
 	known := make(map[string]bool)
 	for _, n := range named {
 		if !known[n.Name] && quoted(n.Name) == n.Name && !strings.HasPrefix(n.Name, "-") && (&member{State: n.State}).offers() {
-			list = append(list, suggestion{n.Name, printable(n.Signature)})
+			list = append(list, suggestion{n.Name, screen.Printable(n.Signature)})
 			known[n.Name] = true
 		}
 	}

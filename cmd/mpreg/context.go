@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 type contextCommand struct {
@@ -39,7 +41,7 @@ func (f format) listContexts(w io.Writer, file *contextFile) error {
 		savedContext
 	}
 	list := []listed{}
-	t := table{columns: []column{{title: "NAME"}, {title: "URL"}, {title: "TOKEN"}, {title: "CA"}}}
+	t := screen.Table{Columns: []screen.Column{{Title: "NAME"}, {Title: "URL"}, {Title: "TOKEN"}, {Title: "CA"}}}
 	for _, name := range file.names() {
 		c := file.Contexts[name]
 		token := c.TokenFile
@@ -50,12 +52,12 @@ func (f format) listContexts(w io.Writer, file *contextFile) error {
 		if name == file.Current {
 			name += "*"
 		}
-		t.add(cell{name}, cell{c.URL}, one(token), one(c.CA))
+		t.Add(screen.Cell{name}, screen.Cell{c.URL}, one(token), one(c.CA))
 	}
 	if f.Output == "json" {
 		return encoder(w).Encode(list)
 	}
-	return t.write(w, true)
+	return t.Write(w, true)
 }
 
 // changeContexts changes the file, and lists what it has then.

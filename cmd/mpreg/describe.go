@@ -14,8 +14,11 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // tells which shards have the same type
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/registry/contract"
 )
+
+//nolint:depguard // tells which shards have the same type
 
 type describeCommand struct {
 	target
@@ -90,7 +93,7 @@ func writeDescriptions(w io.Writer, list []description, offered []offering) erro
 		d.write(&text, d.nodes(offered), values[t])
 	}
 	for _, o := range undescribed(list, offered) {
-		fmt.Fprintf(&text, "\n%s%s\n", printable(o.Name), printable(o.Signature))
+		fmt.Fprintf(&text, "\n%s%s\n", screen.Printable(o.Name), screen.Printable(o.Signature))
 		text.Write(fieldLines([]field{
 			{name: "locs", kind: strings.Join(o.Locs, ",")},
 			{name: "nodes", kind: strings.Join(o.nodes, ",")},
@@ -139,9 +142,9 @@ func (d *description) nodes(offered []offering) string {
 // write writes how the offer is called, its doc, and everything else that is
 // known of it.
 func (d *description) write(w *bytes.Buffer, nodes string, values []field) {
-	fmt.Fprintf(w, "%s%s\n", printable(d.Name), printable(d.Signature))
+	fmt.Fprintf(w, "%s%s\n", screen.Printable(d.Name), screen.Printable(d.Signature))
 	for line := range strings.Lines(d.Doc) {
-		fmt.Fprintln(w, strings.TrimRight("  "+printable(strings.TrimRight(line, "\r\n")), " "))
+		fmt.Fprintln(w, strings.TrimRight("  "+screen.Printable(strings.TrimRight(line, "\r\n")), " "))
 	}
 	w.Write(fieldLines(append([]field{
 		{name: "locs", kind: strings.Join(d.Locs, ",")},
@@ -158,13 +161,13 @@ func fieldLines(fields []field) []byte {
 		if f.kind == "" {
 			continue
 		}
-		cells := []string{strings.Repeat("  ", 1+f.depth) + printable(f.name), printable(f.kind)}
+		cells := []string{strings.Repeat("  ", 1+f.depth) + screen.Printable(f.name), screen.Printable(f.kind)}
 		if f.description != "" {
-			cells = append(cells, printable(f.description))
+			cells = append(cells, screen.Printable(f.description))
 		}
 		lines = append(lines, cells)
 	}
-	return aligned(lines)
+	return screen.Aligned(lines)
 }
 
 // values describes the arguments and the result.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/health"
 )
 
@@ -119,7 +120,7 @@ func (c *doctorCommand) show(std stdio, all []checkup) error {
 }
 
 func (d *checkup) text() []byte {
-	lines := [][]string{{printable(maskURLs(d.URL))}}
+	lines := [][]string{{screen.Printable(maskURLs(d.URL))}}
 	for _, f := range d.Steps {
 		mark := "ok"
 		switch {
@@ -130,12 +131,12 @@ func (d *checkup) text() []byte {
 		case f.Do != "":
 			mark = "warn"
 		}
-		lines = append(lines, []string{"  " + mark, cmp.Or(f.label, f.Step), printable(f.Found)})
+		lines = append(lines, []string{"  " + mark, cmp.Or(f.label, f.Step), screen.Printable(f.Found)})
 		if f.Do != "" {
-			lines = append(lines, []string{"", "", "-> " + printable(f.Do)})
+			lines = append(lines, []string{"", "", "-> " + screen.Printable(f.Do)})
 		}
 	}
-	return aligned(append(lines, d.problemLines()...))
+	return screen.Aligned(append(lines, d.problemLines()...))
 }
 
 // examination is that of one URL, the URL of its target.

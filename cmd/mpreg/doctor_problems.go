@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
@@ -76,15 +77,15 @@ func awaitsErrors(sample *diagnosis.Sample) bool {
 func (d *checkup) problemLines() (lines [][]string) {
 	switch {
 	case d.ProblemsMissing != "":
-		return [][]string{{"  -", "cluster", inconclusive + printable(d.ProblemsMissing)}}
+		return [][]string{{"  -", "cluster", inconclusive + screen.Printable(d.ProblemsMissing)}}
 	case d.Problems != nil && len(d.Problems) == 0:
 		return [][]string{{"  ok", "cluster", "no problems found"}}
 	}
 	for i := range d.Problems {
 		p := &d.Problems[i]
-		lines = append(lines, []string{"  warn", "cluster", p.Severity + ": " + printable(p.Title)}, []string{"", "", printable(p.detail)})
+		lines = append(lines, []string{"  warn", "cluster", p.Severity + ": " + screen.Printable(p.Title)}, []string{"", "", screen.Printable(p.detail)})
 		if p.Message != "" {
-			lines = append(lines, []string{"", "", printable(p.Message)})
+			lines = append(lines, []string{"", "", screen.Printable(p.Message)})
 		}
 	}
 	return lines

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // The exit statuses. A shell script can repeat a command that ended with
@@ -122,19 +123,19 @@ func (f *callFailure) write(w io.Writer) {
 			if i > 0 { // text of others must not look like a line of ours
 				head = strings.Repeat(" ", len(head))
 			}
-			fmt.Fprintln(&text, strings.TrimRight(head+printable(strings.TrimRight(part, "\r")), " "))
+			fmt.Fprintln(&text, strings.TrimRight(head+screen.Printable(strings.TrimRight(part, "\r")), " "))
 		}
 	}
 	line("error: ", e.Message)
 	width := minFactWidth
 	for key := range e.Details {
-		if n := cells(printable(key)); n <= maxFactWidth {
+		if n := screen.Cells(screen.Printable(key)); n <= maxFactWidth {
 			width = max(width, n)
 		}
 	}
 	fact := func(name, value string) {
 		if value != "" {
-			line(fmt.Sprintf("  %-*s ", width, printable(name)), value)
+			line(fmt.Sprintf("  %-*s ", width, screen.Printable(name)), value)
 		}
 	}
 	fact("code", fmt.Sprintf("%s (%d)", e.Code.String(), int(e.Code)))
@@ -236,7 +237,7 @@ func newJSONError(e *mpreg.Error) jsonError {
 func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 	failure := newJSONError(e)
 	failure.Hint = f.hint(e)
-	if err := encoder(terminal{w}).Encode(map[string]jsonError{"error": failure}); err != nil {
+	if err := encoder(screen.Escaping(w)).Encode(map[string]jsonError{"error": failure}); err != nil {
 		fmt.Fprintf(w, "mpreg: printing the error %q: %v\n", e.Message, err)
 	}
 }
@@ -245,8 +246,8 @@ func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 func (t *target) warn(w io.Writer, text string) {
 	text = withoutPrefix(text)
 	if t.Output == "json" {
-		_ = encoder(terminal{w}).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
+		_ = encoder(screen.Escaping(w)).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
 		return
 	}
-	fmt.Fprintf(w, "mpreg: %s\n", printable(text))
+	fmt.Fprintf(w, "mpreg: %s\n", screen.Printable(text))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // listing is a command that shows the cluster in tables.
@@ -22,7 +23,7 @@ type listing struct {
 
 // list prints a table of the members. With -o json it prints what the given
 // function returned, which every node has.
-func (l *listing) list(ctx context.Context, std stdio, function string, tableOf func([]member) *table) error {
+func (l *listing) list(ctx context.Context, std stdio, function string, tableOf func([]member) *screen.Table) error {
 	if l.Output == "json" {
 		return l.showJSON(ctx, std.out, function)
 	}
@@ -30,7 +31,7 @@ func (l *listing) list(ctx context.Context, std stdio, function string, tableOf 
 	if err != nil {
 		return err
 	}
-	return tableOf(members).write(std.out, l.Wide)
+	return tableOf(members).Write(std.out, l.Wide)
 }
 
 // member is a node in an answer of mpreg.peers. It is not [mpreg.Member],
@@ -79,14 +80,14 @@ RESOURCES are the locs (labels) that apply to every function on the node. LOAD i
 
 // Run prints a line for each member.
 func (c *peersCommand) Run(ctx context.Context, std stdio) error {
-	return c.list(ctx, std, "mpreg.peers", func(members []member) *table { return peersTable(members, time.Now()) })
+	return c.list(ctx, std, "mpreg.peers", func(members []member) *screen.Table { return peersTable(members, time.Now()) })
 }
 
 // peersTable puts the node that answered at the top: it lists itself first.
-func peersTable(members []member, now time.Time) *table {
-	t := &table{columns: []column{
-		{title: "NAME"}, {title: "STATE"}, {title: "URLS", list: true, first: true},
-		{title: "FUNCTIONS", list: true}, {title: "RESOURCES", list: true}, {title: "LOAD"}, {title: "AGE"},
+func peersTable(members []member, now time.Time) *screen.Table {
+	t := &screen.Table{Columns: []screen.Column{
+		{Title: "NAME"}, {Title: "STATE"}, {Title: "URLS", List: true, First: true},
+		{Title: "FUNCTIONS", List: true}, {Title: "RESOURCES", List: true}, {Title: "LOAD"}, {Title: "AGE"},
 	}}
 	if len(members) > 0 {
 		members[0].Name += "*"
@@ -95,21 +96,21 @@ func peersTable(members []member, now time.Time) *table {
 		})
 	}
 	for _, m := range members {
-		functions := make(cell, len(m.Functions))
+		functions := make(screen.Cell, len(m.Functions))
 		for i, o := range m.Functions {
 			functions[i] = o.String()
 		}
-		t.add(cell{m.Name}, one(m.State), m.URLs, functions, m.Resources, one(m.Load.String()), one(age(m.Since, now)))
+		t.Add(screen.Cell{m.Name}, one(m.State), m.URLs, functions, m.Resources, one(m.Load.String()), one(age(m.Since, now)))
 	}
 	return t
 }
 
 // one returns a cell with one entry, or an empty cell if text is empty.
-func one(text string) cell {
+func one(text string) screen.Cell {
 	if text == "" {
 		return nil
 	}
-	return cell{text}
+	return screen.Cell{text}
 }
 
 // age says in the largest unit how long ago a time was. It is empty if the time
@@ -153,7 +154,7 @@ func (c *functionsCommand) Run(ctx context.Context, std stdio) error {
 	if c.All {
 		return c.listAll(ctx, std)
 	}
-	err := c.list(ctx, std, "mpreg.functions", func(members []member) *table {
+	err := c.list(ctx, std, "mpreg.functions", func(members []member) *screen.Table {
 		list := offerings(members)
 		if len(list) == 0 {
 			fmt.Fprintln(std.err, "mpreg: no functions are registered; use --all to list built-in functions such as echo")
@@ -179,7 +180,7 @@ func (c *functionsCommand) listWithoutNodes(ctx context.Context, std stdio) erro
 	for i, o := range offers {
 		list[i].offer = o
 	}
-	return functionsTable(list).write(std.out, c.Wide)
+	return functionsTable(list).Write(std.out, c.Wide)
 }
 
 // listAll lists also what every node has, with what mpreg.describe says of it.
@@ -217,7 +218,7 @@ func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 		}
 		return writeIndented(std.out, data)
 	}
-	return functionsTable(list).write(std.out, c.Wide)
+	return functionsTable(list).Write(std.out, c.Wide)
 }
 
 // describeBuiltins leaves out those that an older node lacks, and those that the caller may not call.
@@ -276,14 +277,14 @@ func (o offer) compare(p offer) int {
 		slices.Compare(o.Locs, p.Locs), strings.Compare(o.Signature, p.Signature))
 }
 
-func functionsTable(list []offering) *table {
-	t := &table{columns: []column{
-		{title: "FUNCTION"}, {title: "LOCS", list: true},
-		{title: "NODES", list: true, most: 20}, // if there are many nodes, only their number matters
-		{title: "SIGNATURE", list: true},
+func functionsTable(list []offering) *screen.Table {
+	t := &screen.Table{Columns: []screen.Column{
+		{Title: "FUNCTION"}, {Title: "LOCS", List: true},
+		{Title: "NODES", List: true, Most: 20}, // if there are many nodes, only their number matters
+		{Title: "SIGNATURE", List: true},
 	}}
 	for _, o := range list {
-		t.add(cell{o.Name}, o.Locs, o.nodes, one(o.Signature))
+		t.Add(screen.Cell{o.Name}, o.Locs, o.nodes, one(o.Signature))
 	}
 	return t
 }

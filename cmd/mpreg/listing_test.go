@@ -54,7 +54,7 @@ zeta   -        -                                                -              
 	} {
 		var out bytes.Buffer
 		now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
-		if err := peersTable(parseMembers(t), now).write(&out, wide); err != nil {
+		if err := peersTable(parseMembers(t), now).Write(&out, wide); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(want, out.String()); diff != "" {
@@ -161,13 +161,13 @@ train          big,gpu  beta                  (string, main.settings) bool
 vectors        -        beta,n10,n11,n12,+27  (...float64) []float64
 `
 	var out, wide bytes.Buffer
-	if err := functionsTable(offerings(members)).write(&out, false); err != nil {
+	if err := functionsTable(offerings(members)).Write(&out, false); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if err := functionsTable(offerings(members)).write(&wide, true); err != nil {
+	if err := functionsTable(offerings(members)).Write(&wide, true); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"beta,n10,n11,n12,n13,n14,", ",n38,n39  (...float64) []float64\n", "  (map[string]main.settings, ...main.options) (main.result)\n"} {

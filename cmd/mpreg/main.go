@@ -25,6 +25,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 func main() {
@@ -36,8 +38,8 @@ func main() {
 	}
 	go interrupt(signals, cancel, os.Exit) // runs until the process ends
 	std := stdio{
-		in: os.Stdin, out: shown(os.Stdout), err: shown(os.Stderr),
-		outDisplay: displayOf(os.Stdout), errDisplay: displayOf(os.Stderr),
+		in: os.Stdin, out: screen.Safe(os.Stdout), err: screen.Safe(os.Stderr),
+		outDisplay: screen.DisplayOf(os.Stdout), errDisplay: screen.DisplayOf(os.Stderr),
 	}
 	os.Exit(reapOrphansDuring(func() int { return run(ctx, os.Args[1:], std) }))
 }

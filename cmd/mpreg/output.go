@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/codec"
 )
 
@@ -20,7 +21,7 @@ type format struct {
 // print prints a line for people, or the value as a line of JSON.
 func (f format) print(w io.Writer, value any, text string) error {
 	if f.Output == "json" {
-		return encoder(terminal{w}).Encode(value) // a pipe often leads to a terminal
+		return encoder(screen.Escaping(w)).Encode(value) // a pipe often leads to a terminal
 	}
 	_, err := fmt.Fprintln(w, text)
 	return err
@@ -144,6 +145,12 @@ func writeReport(w io.Writer, r *mpreg.Response) error {
 		add("total", s.Duration, fmt.Sprintf("slowest: level %d, commands in parallel: %d, on other nodes: %d",
 			s.SlowestLevel, s.ParallelCommands, s.Hops))
 	}
-	_, err := fmt.Fprintf(w, "\n%s", aligned(lines))
+	_, err := fmt.Fprintf(w, "\n%s", screen.Aligned(lines))
 	return err
+}
+
+func encoder(w io.Writer) *json.Encoder {
+	e := json.NewEncoder(w)
+	e.SetEscapeHTML(false)
+	return e
 }

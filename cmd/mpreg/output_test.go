@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/codec"
 )
 
@@ -94,7 +95,7 @@ func TestTerminal(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var out bytes.Buffer
-			if n, err := (terminal{&out}).Write([]byte(test.text)); n != len(test.text) || err != nil {
+			if n, err := (screen.Escaping(&out)).Write([]byte(test.text)); n != len(test.text) || err != nil {
 				t.Errorf("Write returned %d, %v", n, err)
 			}
 			if out.String() != test.want {
@@ -113,7 +114,7 @@ func TestTerminalKeepsJSON(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if _, err := (terminal{&out}).Write(data); err != nil {
+		if _, err := (screen.Escaping(&out)).Write(data); err != nil {
 			t.Fatal(err)
 		}
 		var got map[string]string
@@ -130,7 +131,7 @@ func TestTerminalKeepsJSON(t *testing.T) {
 }
 
 func TestTerminalFails(t *testing.T) {
-	if n, err := (terminal{brokenPipe{}}).Write([]byte("x")); n != 0 || err == nil {
+	if n, err := (screen.Escaping(brokenPipe{})).Write([]byte("x")); n != 0 || err == nil {
 		t.Errorf("Write returned %d, %v, want the error of the terminal", n, err)
 	}
 }
@@ -142,7 +143,7 @@ func TestEscapesOnlyOnTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	if w := shown(file); w != file {
+	if w := screen.Safe(file); w != file {
 		t.Errorf("a file is written to by a %T", w)
 	}
 	device, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
@@ -153,7 +154,7 @@ func TestEscapesOnlyOnTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer device.Close()
-	if w := shown(device); w != (terminal{device}) {
+	if w := screen.Safe(device); w != (screen.Escaping(device)) {
 		t.Errorf("a terminal is written to by a %T", w)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 type pingCommand struct {
@@ -124,9 +125,9 @@ type roundTrip struct {
 
 func (r *roundTrip) text(node string) string {
 	if r.err != nil {
-		return fmt.Sprintf("%s: seq=%d lost: %s", printable(node), r.Seq, printable(r.Error))
+		return fmt.Sprintf("%s: seq=%d lost: %s", screen.Printable(node), r.Seq, screen.Printable(r.Error))
 	}
-	return fmt.Sprintf("%s: seq=%d time=%.3f ms", printable(node), r.Seq, r.MS)
+	return fmt.Sprintf("%s: seq=%d time=%.3f ms", screen.Printable(node), r.Seq, r.MS)
 }
 
 // roundTrips sums up round trips to a node. The times are those of calls that
@@ -169,7 +170,7 @@ func (s *roundTrips) text() string {
 	if s.Sent > 0 {
 		lost = 100 * float64(s.Sent-s.Answered) / float64(s.Sent)
 	}
-	text := fmt.Sprintf("\n%s to %s, %d succeeded, %.3g%% lost", callCount(int64(s.Sent)), printable(s.Node), s.Answered, lost)
+	text := fmt.Sprintf("\n%s to %s, %d succeeded, %.3g%% lost", callCount(int64(s.Sent)), screen.Printable(s.Node), s.Answered, lost)
 	if s.Answered > 0 {
 		text += fmt.Sprintf("\nround trip min/avg/max/mdev = %.3f/%.3f/%.3f/%.3f ms", s.Min, s.Avg, s.Max, s.Mdev)
 	}

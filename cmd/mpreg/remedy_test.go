@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // The tests in this file provoke an error, then do what it suggests.
@@ -192,7 +193,7 @@ func TestWording(t *testing.T) {
 
 func TestHistogramLabelsDiffer(t *testing.T) {
 	result := benchResult{Histogram: []bucket{{1.01, 1}, {1.03, 2}, {1.08, 0}, {1.12, 4}}}
-	text := plainPicture(result.picture())
+	text := screen.PlainPicture(result.picture())
 	if !regexp.MustCompile(`CALLS\n1.0ms +3 +▆+\n1.1ms +4 +▆+$`).MatchString(text) || result.Histogram[0].Calls != 1 {
 		t.Errorf("buckets %v, text:\n%s", result.Histogram, text)
 	}

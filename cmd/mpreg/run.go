@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 type runCommand struct {
@@ -176,15 +177,15 @@ func (c *runCommand) explain(ctx context.Context, w io.Writer, request *mpreg.Re
 		}
 		return writeLine(w, data)
 	}
-	t := table{columns: []column{{title: "COMMAND"}, {title: "FUNCTION"}, {title: "NODE"}, {title: "WHY"}}}
+	t := screen.Table{Columns: []screen.Column{{Title: "COMMAND"}, {Title: "FUNCTION"}, {Title: "NODE"}, {Title: "WHY"}}}
 	for _, p := range list {
 		node := p.Node
 		if node == "" {
 			node = "-"
 		}
-		t.add(cell{p.Command}, cell{p.Function}, cell{node}, cell{p.Why})
+		t.Add(screen.Cell{p.Command}, screen.Cell{p.Function}, screen.Cell{node}, screen.Cell{p.Why})
 	}
-	return t.write(w, true)
+	return t.Write(w, true)
 }
 
 // withoutOthers notes in the error of a request whether a command that was refused kept

@@ -93,7 +93,7 @@ func TestStatusWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := s.workers(statusTime).write(&out, false); err != nil {
+	if err := s.workers(statusTime).Write(&out, false); err != nil {
 		t.Fatal(err)
 	}
 	want := `WORKER             STATE       PID  MEMORY    CPU      RESTARTS  LAST EXIT
@@ -113,7 +113,7 @@ func TestStatusSeeds(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := s.seeds().write(&out, false); err != nil {
+	if err := s.seeds().Write(&out, false); err != nil {
 		t.Fatal(err)
 	}
 	want := `SEED                 NODE  NEXT    ERROR

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
@@ -31,7 +32,7 @@ var kindNames = map[diagnosis.Kind]string{
 	diagnosis.NodeCrashLoop: "node_crash_loop", diagnosis.WorkerCrashLoop: "worker_crash_loop",
 }
 
-var severityStyles = map[string]style{"critical": red, "warning": yellow, "recent": faint}
+var severityStyles = map[string]screen.Style{"critical": screen.Red, "warning": screen.Yellow, "recent": screen.Faint}
 
 func symptomsOf(sample *diagnosis.Sample) []symptom {
 	list := []symptom{}
@@ -54,14 +55,14 @@ func symptomsOf(sample *diagnosis.Sample) []symptom {
 }
 
 // rows returns the title, and the details and the message below it.
-func (p *symptom) rows(columns int) []row {
+func (p *symptom) rows(columns int) []screen.Row {
 	const indent = "  "
-	rows := []row{{severityStyles[p.Severity].of(p.Severity + ": "), bold.of(p.Title)}}
+	rows := []screen.Row{{severityStyles[p.Severity].Of(p.Severity + ": "), screen.Bold.Of(p.Title)}}
 	for _, line := range wrapWords(p.detail, columns-len(indent)) {
-		rows = append(rows, row{plain.of(indent + line)})
+		rows = append(rows, screen.Row{screen.Plain.Of(indent + line)})
 	}
 	if p.Message != "" {
-		rows = append(rows, row{plain.of(indent + p.Message)})
+		rows = append(rows, screen.Row{screen.Plain.Of(indent + p.Message)})
 	}
 	return rows
 }
@@ -69,7 +70,7 @@ func (p *symptom) rows(columns int) []row {
 // wrapWords breaks a text at spaces into lines of at most the given width. A longer word has a line of its own.
 func wrapWords(text string, width int) (lines []string) {
 	for word := range strings.SplitSeq(text, " ") {
-		if last := len(lines) - 1; last >= 0 && cells(lines[last]+" "+word) <= width {
+		if last := len(lines) - 1; last >= 0 && screen.Cells(lines[last]+" "+word) <= width {
 			lines[last] += " " + word
 		} else {
 			lines = append(lines, word)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
 
@@ -72,7 +73,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 			c.warn(std.err, "no response, retrying: "+err.Error())
 		default:
 			o.sort(c.Sort)
-			if err := c.print(std.out, o, plainPicture(o.picture(unbounded, unbounded))+"\n"); err != nil {
+			if err := c.print(std.out, o, screen.PlainPicture(o.picture(screen.Unbounded, screen.Unbounded))+"\n"); err != nil {
 				return err
 			}
 		}
@@ -107,17 +108,17 @@ func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, show
 	keys, restore := readKeys(ctx, std.in)
 	defer restore()
 	d := std.outDisplay
-	d.send(enterScreen)
-	defer d.send(leaveScreen)
+	d.Send(screen.EnterScreen)
+	defer d.Send(screen.LeaveScreen)
 	var failure error
 	for {
-		foot := faint.of("sorted by " + c.Sort + " · c calls  e errors  t time  n name · q quit")
+		foot := screen.Faint.Of("sorted by " + c.Sort + " · c calls  e errors  t time  n name · q quit")
 		if failure != nil {
-			foot = red.of("no response since " + shown.Time.Format(time.TimeOnly) + ", retrying: " + failure.Error())
+			foot = screen.Red.Of("no response since " + shown.Time.Format(time.TimeOnly) + ", retrying: " + failure.Error())
 		}
 		shown.sort(c.Sort)
-		columns, rows := d.size()
-		d.paint(cursorHome, append(shown.picture(columns, rows-3), nil, row{foot}))
+		columns, rows := d.Size()
+		d.Paint(screen.CursorHome, append(shown.picture(columns, rows-3), nil, screen.Row{foot}))
 		select {
 		case <-ctx.Done():
 			return

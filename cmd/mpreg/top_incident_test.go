@@ -96,7 +96,7 @@ func (in incident) wantScreen(o *overview, patterns ...string) {
 	picture := o.picture(80, 21)
 	var screen strings.Builder
 	for _, r := range picture {
-		screen.WriteString(r.text(80, false) + "\n")
+		screen.WriteString(r.Text(80, false) + "\n")
 	}
 	in.t.Log("\n" + screen.String())
 	for _, pattern := range patterns {

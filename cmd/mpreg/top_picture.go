@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
@@ -49,23 +50,23 @@ func (n *nodeLoad) urgency() int {
 var (
 	byUrgency   = []string{"left", "alive", "suspect", "dead"}
 	alive       = slices.Index(byUrgency, "alive")
-	stateStyles = map[string]style{"left": faint, "alive": green, "suspect": yellow, "dead": red}
+	stateStyles = map[string]screen.Style{"left": screen.Faint, "alive": screen.Green, "suspect": screen.Yellow, "dead": screen.Red}
 )
 
 // picture returns a summary, the problems, the nodes, and the functions or else the errors and shards of one.
-func (o *overview) picture(columns, rows int) []row {
+func (o *overview) picture(columns, rows int) []screen.Row {
 	states := make(map[string]int)
 	for i := range o.Nodes {
 		states[o.Nodes[i].State]++
 	}
 	about := cmp.Or(o.Function, (&status{Members: states}).members())
-	picture := []row{{bold.of(cmp.Or(o.Cluster, "mpreg")), plain.of(fmt.Sprintf(" · %s · %s calls/s, %s errors/s · %s",
-		about, amount(o.Calls), amount(o.Failed), o.Time.Format(time.TimeOnly)))}}
-	sections := [][]row{o.problemRows(columns), o.nodeRows(columns), o.functionRows(columns)}
+	picture := []screen.Row{{screen.Bold.Of(cmp.Or(o.Cluster, "mpreg")), screen.Plain.Of(fmt.Sprintf(" · %s · %s calls/s, %s errors/s · %s",
+		about, screen.Amount(o.Calls), screen.Amount(o.Failed), o.Time.Format(time.TimeOnly)))}}
+	sections := [][]screen.Row{o.problemRows(columns), o.nodeRows(columns), o.functionRows(columns)}
 	if o.Function != "" {
-		sections = [][]row{sections[0], o.errorRows(), sections[1], o.shardRows(columns)}
+		sections = [][]screen.Row{sections[0], o.errorRows(), sections[1], o.shardRows(columns)}
 	}
-	sections = slices.DeleteFunc(sections, func(s []row) bool { return len(s) == 0 })
+	sections = slices.DeleteFunc(sections, func(s []screen.Row) bool { return len(s) == 0 })
 	heights := shareRows(sections, rows-1-len(sections), len(o.Problems) > 0)
 	for i, section := range sections {
 		picture = append(append(picture, nil), shortened(section, heights[i])...)
@@ -75,10 +76,10 @@ func (o *overview) picture(columns, rows int) []row {
 
 // shareRows divides rows equally among sections that may not all fit. If the first is urgent, the others get only
 // a minimum until it is complete.
-func shareRows(sections [][]row, left int, urgent bool) []int {
+func shareRows(sections [][]screen.Row, left int, urgent bool) []int {
 	const minimum = 3 // a heading, a row, and the number of the rest
 	heights := make([]int, len(sections))
-	grow := func(sections [][]row, limit int) {
+	grow := func(sections [][]screen.Row, limit int) {
 		for grown := true; grown; {
 			grown = false
 			for i := range sections {
@@ -90,14 +91,14 @@ func shareRows(sections [][]row, left int, urgent bool) []int {
 	}
 	if urgent {
 		grow(sections, minimum)
-		grow(sections[:1], unbounded)
+		grow(sections[:1], screen.Unbounded)
 	}
-	grow(sections, unbounded)
+	grow(sections, screen.Unbounded)
 	return heights
 }
 
-func (o *overview) problemRows(columns int) []row {
-	var rows []row
+func (o *overview) problemRows(columns int) []screen.Row {
+	var rows []screen.Row
 	for i := range o.Problems {
 		rows = append(rows, o.Problems[i].rows(columns)...)
 	}
@@ -107,8 +108,8 @@ func (o *overview) problemRows(columns int) []row {
 	return rows
 }
 
-func (o *overview) withheldRow() row {
-	return row{faint.of("error messages are missing: " + o.Withheld)}
+func (o *overview) withheldRow() screen.Row {
+	return screen.Row{screen.Faint.Of("error messages are missing: " + o.Withheld)}
 }
 
 // where lists the first few of some locs or nodes after a preposition, or returns "" if there are none.
@@ -124,45 +125,45 @@ func where(preposition string, names []string) string {
 }
 
 // nodeRows returns the nodes. For one function, those that a problem names come first.
-func (o *overview) nodeRows(columns int) []row {
-	rows := []row{titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "CPU", "MEMORY")}
+func (o *overview) nodeRows(columns int) []screen.Row {
+	rows := []screen.Row{screen.Titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "CPU", "MEMORY")}
 	if o.Function != "" {
-		rows[0][2], rows[0][3] = faint.of("RUNNING"), faint.of("OLDEST")
+		rows[0][2], rows[0][3] = screen.Faint.Of("RUNNING"), screen.Faint.Of("OLDEST")
 	}
-	var rest []row
+	var rest []screen.Row
 	for i := range o.Nodes {
 		n := &o.Nodes[i]
-		load, process := row{plain.of(strconv.FormatInt(n.InFlight, 10)), plain.of(strconv.Itoa(n.Links))}, titles("-", "-")
+		load, process := screen.Row{screen.Plain.Of(strconv.FormatInt(n.InFlight, 10)), screen.Plain.Of(strconv.Itoa(n.Links))}, screen.Titles("-", "-")
 		if o.Function != "" {
 			load = n.backlog()
 		}
 		if n.Memory > 0 {
-			process = row{plain.of(fmt.Sprintf("%.0f%%", 100*n.CPU)), plain.of(byteSize(n.Memory))}
+			process = screen.Row{screen.Plain.Of(fmt.Sprintf("%.0f%%", 100*n.CPU)), screen.Plain.Of(byteSize(n.Memory))}
 		}
 		figures := slices.Concat(load, n.figures(), process)
 		if n.State != "alive" || n.Error != "" {
-			figures = slices.Repeat(row{faint.of("-")}, len(figures))
+			figures = slices.Repeat(screen.Row{screen.Faint.Of("-")}, len(figures))
 		}
-		r := append(row{bold.of(n.Name), stateStyles[n.State].of(n.State)}, figures...)
+		r := append(screen.Row{screen.Bold.Of(n.Name), stateStyles[n.State].Of(n.State)}, figures...)
 		if o.Function != "" && !slices.ContainsFunc(o.Problems, func(p symptom) bool { return slices.Contains(p.Nodes, n.Name) }) {
 			rest = append(rest, r)
 		} else {
 			rows = append(rows, r)
 		}
 	}
-	return grid("llrrrrrrrr", append(rows, rest...), columns)
+	return screen.Grid("llrrrrrrrr", append(rows, rest...), columns)
 }
 
-func (o *overview) functionRows(columns int) []row {
-	rows := []row{titles("FUNCTION", "LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
+func (o *overview) functionRows(columns int) []screen.Row {
+	rows := []screen.Row{screen.Titles("FUNCTION", "LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
 	for _, f := range o.Functions {
-		nodes := plain.of(strconv.Itoa(f.Nodes))
+		nodes := screen.Plain.Of(strconv.Itoa(f.Nodes))
 		if f.Nodes == 0 {
-			nodes.style = red
+			nodes.Style = screen.Red
 		}
-		rows = append(rows, slices.Concat(row{bold.of(diagnosis.FunctionLabel(f.Name)), plain.of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog()))
+		rows = append(rows, slices.Concat(screen.Row{screen.Bold.Of(diagnosis.FunctionLabel(f.Name)), screen.Plain.Of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog()))
 	}
-	return grid("llrrrrrrr", rows, columns)
+	return screen.Grid("llrrrrrrr", rows, columns)
 }
 
 // listed returns locs or names for a table. Of a long list it keeps the first, so that a registration with many
@@ -170,42 +171,42 @@ func (o *overview) functionRows(columns int) []row {
 func listed(names []string, columns int) string {
 	const few, maxWidth = 3, 60
 	if len(names) <= few {
-		return cell(names).text(unbounded)
+		return screen.Cell(names).Text(screen.Unbounded)
 	}
-	return cell(names).text(min(columns/6, maxWidth))
+	return screen.Cell(names).Text(min(columns/6, maxWidth))
 }
 
 // shardRows returns the shards of one function. Those that a problem names come first.
-func (o *overview) shardRows(columns int) []row {
+func (o *overview) shardRows(columns int) []screen.Row {
 	named := make(map[string]bool)
 	for i := range o.Problems {
 		for _, loc := range o.Problems[i].Locs {
 			named[loc] = true
 		}
 	}
-	first := []row{titles("LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
-	var rest []row
+	first := []screen.Row{screen.Titles("LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
+	var rest []screen.Row
 	for _, f := range o.parts {
 		var names []string
 		for _, m := range f.providers {
 			names = append(names, m.Name)
 		}
-		nodes := plain.of(listed(names, columns))
+		nodes := screen.Plain.Of(listed(names, columns))
 		if f.Lost != "" {
-			nodes = red.of("no provider")
+			nodes = screen.Red.Of("no provider")
 		}
-		r := slices.Concat(row{bold.of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog())
+		r := slices.Concat(screen.Row{screen.Bold.Of(listed(f.Locs, columns)), nodes}, f.figures(), f.backlog())
 		if named[strings.Join(f.Locs, "+")] {
 			first = append(first, r)
 		} else {
 			rest = append(rest, r)
 		}
 	}
-	return grid("llrrrrrr", append(first, rest...), columns)
+	return screen.Grid("llrrrrrr", append(first, rest...), columns)
 }
 
 // errorRows returns the recent errors of one function, with each message on a line of its own.
-func (o *overview) errorRows() (rows []row) {
+func (o *overview) errorRows() (rows []screen.Row) {
 	if o.Withheld != "" {
 		rows = append(rows, o.withheldRow())
 	}
@@ -214,22 +215,22 @@ func (o *overview) errorRows() (rows []row) {
 		if o.Time.Sub(e.Time) > 12*time.Hour {
 			layout = time.DateTime
 		}
-		r := row{faint.of(e.Time.In(o.Time.Location()).Format(layout) + " "), red.of(e.Name), plain.of(where(" at", e.Locs) + " on " + e.Node)}
+		r := screen.Row{screen.Faint.Of(e.Time.In(o.Time.Location()).Format(layout) + " "), screen.Red.Of(e.Name), screen.Plain.Of(where(" at", e.Locs) + " on " + e.Node)}
 		if e.Count > 1 {
-			r = append(r, plain.of(fmt.Sprintf(" ×%d", e.Count)))
+			r = append(r, screen.Plain.Of(fmt.Sprintf(" ×%d", e.Count)))
 		}
 		if e.TraceID != "" {
-			r = append(r, faint.of(" trace "+e.TraceID))
+			r = append(r, screen.Faint.Of(" trace "+e.TraceID))
 		}
-		rows = append(rows, r, row{plain.of("  " + e.Message)})
+		rows = append(rows, r, screen.Row{screen.Plain.Of("  " + e.Message)})
 	}
 	return rows
 }
 
 // shortened returns at most n rows of a table. The last one then says how many are missing.
-func shortened(rows []row, n int) []row {
+func shortened(rows []screen.Row, n int) []screen.Row {
 	if n = max(n, 2); len(rows) <= n {
 		return rows
 	}
-	return append(rows[:n-1], row{faint.of(fmt.Sprintf("and %d more", len(rows)-n+1))})
+	return append(rows[:n-1], screen.Row{screen.Faint.Of(fmt.Sprintf("and %d more", len(rows)-n+1))})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
@@ -52,14 +53,14 @@ anna   alive         2      5       20       1.5  768µs  1.0ms    -       -
 FUNCTION  LOCS  NODES  CALLS/S  ERRORS/S    P50    P99  RUNNING  OLDEST
 train     gpu       2       70       1.5  768µs  1.0ms        0       -
 idle\x1b  -         1        0         0      -      -        0       -`
-	if diff := cmp.Diff(want, plainPicture(o.picture(80, 24))); diff != "" {
+	if diff := cmp.Diff(want, screen.PlainPicture(o.picture(80, 24))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if o.sort("errors"); o.Nodes[2].Name != "anna" {
 		t.Errorf("by errors: %+v", o.Nodes)
 	}
-	if low := o.picture(1, 12); len(low) != 12 || !strings.Contains(plainPicture(low), "and 3 more") {
-		t.Errorf("in 12 rows:\n%s", plainPicture(low))
+	if low := o.picture(1, 12); len(low) != 12 || !strings.Contains(screen.PlainPicture(low), "and 3 more") {
+		t.Errorf("in 12 rows:\n%s", screen.PlainPicture(low))
 	}
 }
 
@@ -87,7 +88,7 @@ func TestTop(t *testing.T) {
 
 	var drawn strings.Builder
 	status := run(t.Context(), []string{"top", "--url", url}, stdio{in: strings.NewReader("xeq"), err: io.Discard, outDisplay: displayIn(&drawn)})
-	if text := drawn.String(); status != exitOK || !strings.HasPrefix(text, enterScreen) || !strings.Contains(text, "sorted by errors") || !strings.HasSuffix(text, leaveScreen) {
+	if text := drawn.String(); status != exitOK || !strings.HasPrefix(text, screen.EnterScreen) || !strings.Contains(text, "sorted by errors") || !strings.HasSuffix(text, screen.LeaveScreen) {
 		t.Errorf("on a terminal: status %d, %q", status, text)
 	}
 }

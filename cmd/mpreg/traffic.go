@@ -3,6 +3,7 @@ package main
 import (
 	"strconv"
 
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
@@ -40,24 +41,24 @@ func callsOf(f *diagnosis.Figures) traffic {
 }
 
 // figures returns calls, errors and two times.
-func (t *traffic) figures() row {
-	figures := titles("0", "0", "-", "-")
+func (t *traffic) figures() screen.Row {
+	figures := screen.Titles("0", "0", "-", "-")
 	if t.Calls > 0 {
-		figures[0] = plain.of(amount(t.Calls))
+		figures[0] = screen.Plain.Of(screen.Amount(t.Calls))
 	}
 	if t.Failed > 0 {
-		figures[1] = red.of(amount(t.Failed))
+		figures[1] = screen.Red.Of(screen.Amount(t.Failed))
 	}
 	if t.P99 > 0 {
-		figures[2], figures[3] = plain.of(briefMS(t.P50)), plain.of(briefMS(t.P99))
+		figures[2], figures[3] = screen.Plain.Of(briefMS(t.P50)), screen.Plain.Of(briefMS(t.P99))
 	}
 	return figures
 }
 
 // backlog returns the number of running calls and the age of the oldest.
-func (t *traffic) backlog() row {
+func (t *traffic) backlog() screen.Row {
 	if t.Oldest == 0 { // there is none, or only streams that are flowing
-		return titles(strconv.Itoa(t.Running), "-")
+		return screen.Titles(strconv.Itoa(t.Running), "-")
 	}
-	return row{plain.of(strconv.Itoa(t.Running)), plain.of(briefMS(t.Oldest))}
+	return screen.Row{screen.Plain.Of(strconv.Itoa(t.Running)), screen.Plain.Of(briefMS(t.Oldest))}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 type watchCommand struct {
@@ -53,7 +54,7 @@ func (c *watchCommand) Run(ctx context.Context, std stdio) error {
 			return nil
 		case err != nil:
 			if !blind {
-				c.warn(std.err, "no response, retrying: "+printable(err.Error()))
+				c.warn(std.err, "no response, retrying: "+screen.Printable(err.Error()))
 			}
 			blind = true
 			continue
@@ -111,7 +112,7 @@ func (c *change) text() string {
 		}
 	}
 	facts = slices.DeleteFunc(facts, func(fact string) bool { return fact == "" })
-	line := fmt.Sprintf("%s  %-7s  %-8s  %s  %s", c.Time.Format(time.TimeOnly), c.Event, c.Kind, printable(name), printable(strings.Join(facts, "  ")))
+	line := fmt.Sprintf("%s  %-7s  %-8s  %s  %s", c.Time.Format(time.TimeOnly), c.Event, c.Kind, screen.Printable(name), screen.Printable(strings.Join(facts, "  ")))
 	return strings.TrimRight(line, " ")
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // waterfall shows the commands of a request on a common time line, while they run. Its methods may be called
@@ -88,10 +89,10 @@ func (w *waterfall) end(now time.Time) {
 }
 
 // show draws the waterfall until stop is called. The last picture stays.
-func (w *waterfall) show(d *display) (stop func()) {
+func (w *waterfall) show(d *screen.Display) (stop func()) {
 	draw := func() {
-		columns, rows := d.size()
-		d.draw(w.picture(time.Now(), columns, rows-1))
+		columns, rows := d.Size()
+		d.Draw(w.picture(time.Now(), columns, rows-1))
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var drawing sync.WaitGroup
@@ -111,7 +112,7 @@ func (w *waterfall) show(d *display) (stop func()) {
 func startOf(e mpreg.Event) time.Time { return e.Time.Add(-e.Duration) }
 
 // picture returns a row for each command that fits, and a summary. It is empty before a command has started.
-func (w *waterfall) picture(now time.Time, columns, rows int) []row {
+func (w *waterfall) picture(now time.Time, columns, rows int) []screen.Row {
 	w.mu.Lock()
 	steps, names, ended := slices.Clone(w.latest), w.names, w.ended
 	start, whole, counts := w.first, max(w.last.Sub(w.first), 1), maps.Clone(w.pruned)
@@ -133,23 +134,23 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []row {
 		counts[e.Kind]++
 	}
 	shown := notable(steps, max(rows-2, 1))
-	lines := []row{titles("COMMAND", "FUNCTION", "NODE", "", "TIME", "RESULT")}
+	lines := []screen.Row{screen.Titles("COMMAND", "FUNCTION", "NODE", "", "TIME", "RESULT")}
 	for _, e := range shown {
-		result, colour := plain.of(byteSize(int64(e.Bytes))), cyan
+		result, colour := screen.Plain.Of(byteSize(int64(e.Bytes))), screen.Cyan
 		switch e.Kind {
 		case mpreg.CommandStarted:
-			result, colour = yellow.of(unfinished), yellow
+			result, colour = screen.Yellow.Of(unfinished), screen.Yellow
 		case mpreg.CommandFailed:
-			result, colour = red.of("failed"), red
+			result, colour = screen.Red.Of("failed"), screen.Red
 		}
-		lines = append(lines, row{
-			bold.of(e.Command), plain.of(e.Function), plain.of(cmp.Or(names[e.NodeID], e.NodeID[max(len(e.NodeID)-6, 0):], "-")),
-			colour.of(bar(startOf(e).Sub(start), e.Time.Sub(start), whole, max(min(columns*2/5, 60), 1))), plain.of(brief(e.Duration)), result,
+		lines = append(lines, screen.Row{
+			screen.Bold.Of(e.Command), screen.Plain.Of(e.Function), screen.Plain.Of(cmp.Or(names[e.NodeID], e.NodeID[max(len(e.NodeID)-6, 0):], "-")),
+			colour.Of(bar(startOf(e).Sub(start), e.Time.Sub(start), whole, max(min(columns*2/5, 60), 1))), screen.Plain.Of(screen.Brief(e.Duration)), result,
 		})
 	}
-	summary := fmt.Sprintf("%s: %d finished", brief(whole), counts[mpreg.CommandFinished]) + also(counts[mpreg.CommandFailed], "failed") +
+	summary := fmt.Sprintf("%s: %d finished", screen.Brief(whole), counts[mpreg.CommandFinished]) + also(counts[mpreg.CommandFailed], "failed") +
 		also(counts[mpreg.CommandStarted], unfinished) + also(all-len(shown), "not shown")
-	return append(grid("lllrrr", lines, columns), row{faint.of(summary)})
+	return append(screen.Grid("lllrrr", lines, columns), screen.Row{screen.Faint.Of(summary)})
 }
 
 // also continues a list of counts, unless n is 0.

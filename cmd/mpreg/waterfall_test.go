@@ -10,19 +10,20 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
-func displayIn(w io.Writer) *display {
-	return &display{w: w, size: func() (int, int) { return 80, 24 }}
+func displayIn(w io.Writer) *screen.Display {
+	return &screen.Display{W: w, Size: func() (int, int) { return 80, 24 }}
 }
 
 // TestDisplay: a picture replaces the one before, and no line of it wraps.
 func TestDisplay(t *testing.T) {
 	var out strings.Builder
-	d := display{w: &out, colour: true, size: func() (int, int) { return 5, 24 }}
-	d.draw([]row{nil, nil})
+	d := screen.Display{W: &out, Colour: true, Size: func() (int, int) { return 5, 24 }}
+	d.Draw([]screen.Row{nil, nil})
 	out.Reset()
-	d.draw([]row{{red.of("日本語"), plain.of("x")}})
+	d.Draw([]screen.Row{{screen.Red.Of("日本語"), screen.Plain.Of("x")}})
 	if got, want := out.String(), "\r\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
@@ -44,11 +45,11 @@ load     f         anna  ▆▆▆▆▆▆▆▆                          100ms
 train    f         anna          ▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆▆  300ms  running
 check    f         anna                  ▆                 1.0ms   failed
 400ms: 1 finished, 1 failed, 1 running`
-	if diff := cmp.Diff(want, plainPicture(w.picture(at(400), 80, 24))); diff != "" {
+	if diff := cmp.Diff(want, screen.PlainPicture(w.picture(at(400), 80, 24))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	w.end(at(201))
-	if got := plainPicture(w.picture(at(400), 1, 3)); !strings.Contains(got, "\ncheck ") || !strings.HasSuffix(got, "\n201ms: 1 finished, 1 failed, 1 canceled, 2 not shown") {
+	if got := screen.PlainPicture(w.picture(at(400), 1, 3)); !strings.Contains(got, "\ncheck ") || !strings.HasSuffix(got, "\n201ms: 1 finished, 1 failed, 1 canceled, 2 not shown") {
 		t.Errorf("after the end, in three rows:\n%s", got)
 	}
 }
@@ -88,7 +89,7 @@ func TestWaterfallOfWideFanOut(t *testing.T) {
 		}
 	}
 	var got []string
-	lines := strings.Split(plainPicture(w.picture(time.UnixMilli(5000), 80, 5)), "\n")
+	lines := strings.Split(screen.PlainPicture(w.picture(time.UnixMilli(5000), 80, 5)), "\n")
 	for _, line := range lines[1:4] {
 		got = append(got, strings.Fields(line)[0])
 	}

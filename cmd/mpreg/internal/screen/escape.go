@@ -1,7 +1,6 @@
-package main
+package screen
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -10,21 +9,23 @@ import (
 	"unicode/utf8"
 )
 
-// shown returns f. If f is a terminal, it returns a writer that escapes
+// Safe returns f. If f is a terminal, it returns a writer that escapes
 // everything that a terminal would obey: results and errors come from anywhere,
 // and must not control the reader's terminal. A pipe or a file gets every byte
 // as it is.
-func shown(f *os.File) io.Writer {
+func Safe(f *os.File) io.Writer {
 	info, err := f.Stat()
 	if err == nil && info.Mode()&os.ModeCharDevice != 0 {
-		return terminal{f}
+		return Escaping(f)
 	}
 	return f
 }
 
-// terminal writes text, and escapes all characters that a terminal would obey
+// Escaping returns a writer that escapes all characters that a terminal would obey
 // instead of show. The escapes are those of JSON, so that JSON keeps its
 // meaning.
+func Escaping(w io.Writer) io.Writer { return terminal{w} }
+
 type terminal struct{ w io.Writer }
 
 // Write writes text, which must not end within a character.
@@ -61,10 +62,4 @@ func appendEscape(dst []byte, r rune) []byte {
 		return fmt.Appendf(dst, `\u%04x\u%04x`, high, low)
 	}
 	return fmt.Appendf(dst, `\u%04x`, r)
-}
-
-func encoder(w io.Writer) *json.Encoder {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	return e
 }

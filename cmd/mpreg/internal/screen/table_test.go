@@ -1,4 +1,4 @@
-package main
+package screen
 
 import (
 	"bytes"
@@ -13,21 +13,21 @@ import (
 func TestCellText(t *testing.T) {
 	for _, test := range []struct {
 		name  string
-		cell  cell
+		cell  Cell
 		width int
 		want  string
 	}{
 		{"empty", nil, 8, "-"},
-		{"all", cell{"a", "bc"}, 4, "a,bc"},
-		{"some", cell{"abc", "def", "ghi"}, 9, "abc,+2"},
-		{"room for a comma and a number only", cell{"abc", "def", "ghi"}, 5, "+3"},
-		{"the last is as short as the number", cell{"abc", "def", "g"}, 9, "abc,def,g"},
-		{"one, cut", cell{"abcdef"}, 5, "abcd…"},
-		{"characters, not bytes", cell{"äöü", "äöü"}, 7, "äöü,äöü"},
-		{"more than nine", cell{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"}, 6, "a,b,+9"},
+		{"all", Cell{"a", "bc"}, 4, "a,bc"},
+		{"some", Cell{"abc", "def", "ghi"}, 9, "abc,+2"},
+		{"room for a comma and a number only", Cell{"abc", "def", "ghi"}, 5, "+3"},
+		{"the last is as short as the number", Cell{"abc", "def", "g"}, 9, "abc,def,g"},
+		{"one, cut", Cell{"abcdef"}, 5, "abcd…"},
+		{"characters, not bytes", Cell{"äöü", "äöü"}, 7, "äöü,äöü"},
+		{"more than nine", Cell{"a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k"}, 6, "a,b,+9"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			if got := test.cell.text(test.width); got != test.want {
+			if got := test.cell.Text(test.width); got != test.want {
 				t.Errorf("%q in %d: got %q, want %q", test.cell, test.width, got, test.want)
 			}
 		})
@@ -39,13 +39,13 @@ func TestCellText(t *testing.T) {
 func TestTableFits(t *testing.T) {
 	word := rapid.StringMatching(`[a-zö]{1,30}`)
 	rapid.Check(t, func(t *rapid.T) {
-		table := &table{columns: []column{{title: "A"}, {title: "B", list: true, first: true}, {title: "CCCCCCCCC", list: true}, {title: "D", list: true}}}
+		table := &Table{Columns: []Column{{Title: "A"}, {Title: "B", List: true, First: true}, {Title: "CCCCCCCCC", List: true}, {Title: "D", List: true}}}
 		var all []string
-		longest, first := 1, narrow
+		longest, first := 1, Narrow
 		for range rapid.IntRange(0, 5).Draw(t, "rows") {
 			name := word.Draw(t, "name")
 			lists := rapid.SliceOfN(rapid.SliceOfN(word, 0, 12), 3, 3).Draw(t, "lists")
-			table.add(cell{name}, lists[0], lists[1], lists[2])
+			table.Add(Cell{name}, lists[0], lists[1], lists[2])
 			longest = max(longest, utf8.RuneCountInString(name))
 			all = append(all, name)
 			for i, list := range lists {
@@ -56,13 +56,13 @@ func TestTableFits(t *testing.T) {
 			}
 		}
 		var short, wide bytes.Buffer
-		if err := table.write(&short, false); err != nil {
+		if err := table.Write(&short, false); err != nil {
 			t.Fatal(err)
 		}
-		if err := table.write(&wide, true); err != nil {
+		if err := table.Write(&wide, true); err != nil {
 			t.Fatal(err)
 		}
-		limit := max(screen, longest+first+len("CCCCCCCCC")+narrow+3*gap)
+		limit := max(Width, longest+first+len("CCCCCCCCC")+Narrow+3*Gap)
 		for line := range strings.Lines(short.String()) {
 			if width := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); width > limit {
 				t.Errorf("%d characters, want at most %d: %s", width, limit, line)
@@ -84,10 +84,10 @@ func TestTableFits(t *testing.T) {
 // TestTableShowsNoControls: a node can give itself any name, and must not
 // control the reader's terminal.
 func TestTableShowsNoControls(t *testing.T) {
-	table := &table{columns: []column{{title: "NAME"}, {title: "LOCS", list: true}}}
-	table.add(cell{"a\x1b[2J\nb"}, cell{"\xff", "ö\t\u202e"})
+	table := &Table{Columns: []Column{{Title: "NAME"}, {Title: "LOCS", List: true}}}
+	table.Add(Cell{"a\x1b[2J\nb"}, Cell{"\xff", "ö\t\u202e"})
 	var out bytes.Buffer
-	if err := table.write(&out, false); err != nil {
+	if err := table.Write(&out, false); err != nil {
 		t.Fatal(err)
 	}
 	want := `NAME         LOCS
@@ -104,7 +104,7 @@ func TestCells(t *testing.T) {
 		"": 0, "plain": 5, "ünïcode": 7, "e\u0301": 1, "日本語": 6, "ｆｕｌｌ": 8, "ﾊﾝｶｸ": 4,
 		"한국어": 6, "🚀": 2, "…": 1, "→": 1, "ไทย": 3, "กำ": 2, "नि": 2,
 	} {
-		if got := cells(text); got != want {
+		if got := Cells(text); got != want {
 			t.Errorf("%q takes %d cells, want %d", text, got, want)
 		}
 	}
@@ -120,14 +120,14 @@ func TestCut(t *testing.T) {
 		{"日本語", 5, "日本"}, {"日本語", 4, "日本"}, {"日本語", 1, ""},
 		{"e\u0301e\u0301", 1, "e\u0301"}, // an accent stays with its letter
 	} {
-		if got := cut(test.text, test.n); got != test.want {
+		if got := Cut(test.text, test.n); got != test.want {
 			t.Errorf("%q in %d cells: got %q, want %q", test.text, test.n, got, test.want)
 		}
 	}
 }
 
 func TestAligned(t *testing.T) {
-	got := string(aligned([][]string{
+	got := string(Aligned([][]string{
 		{"日本", "x", "last of three"},
 		{"one"},
 		{},
