@@ -140,9 +140,9 @@ func TestTopShowsFunctionThatFailsOnOneNode(t *testing.T) {
 		return nil
 	}, func(in incident) {
 		const cause = `^critical: search fails at shard=16, shard=17, shard=18 and 13 more on node-2\n` +
-			`  Up to 100% of the calls there fail. Callers see 16 errors/s, 25% of all its\n  calls. 16 calls/s are missing from partial answers.\n`
+			`  Up to 100% of the calls there fail. Callers see 16 errors/s, 25% of all its\n  calls. 16 calls/s are missing from partial answers.`
 		message := regexp.QuoteMeta(`  disk <b>full</b>\x1b[2J\u009b1m\n\u202egnp`)
-		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause+message)
+		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause+` The latest caller was app.\n`+message)
 		o := in.top("ops", "search")
 		in.wantScreen(o, `failed at shard=\d+ on node-2.*\n`+message, `MEMORY\nnode-2 +alive +0 +- +16 +16 `)
 		var out strings.Builder
@@ -152,7 +152,7 @@ func TestTopShowsFunctionThatFailsOnOneNode(t *testing.T) {
 		}
 
 		o = in.top("monitor", "")
-		in.wantScreen(o, cause+`error messages are missing: they need permission to call mpreg.requests`)
+		in.wantScreen(o, cause+`\nerror messages are missing: they need permission to call mpreg.requests`)
 		if denials := in.Node(0).Server().Status().Refused["authorizer"]; len(o.Recent) > 0 || denials != 1 {
 			in.t.Errorf("without the right, top got %d messages in %d attempts", len(o.Recent), denials)
 		}
