@@ -154,6 +154,12 @@ groups:
               / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1 < 0.25
               and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"}) * 300 >= 10
           ) unless mpreg:calls_recovered:rate2m
+          # Callers can get errors although the function succeeded, as when its results exceed their size limit.
+          or sum by (job, function) (rate(mpreg_call_errors_total{kind!="unroutable"}[2m]))
+            / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1
+            and sum by (job, function) (increase(mpreg_call_errors_total{kind!="unroutable"}[5m])) >= 10
+            unless sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
+              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:

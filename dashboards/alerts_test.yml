@@ -58,6 +58,23 @@ tests:
               summary: 10% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
 
+  - name: callers get errors from a function that succeeds
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+300x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="failed"}', values: 0+90x40 3600x20}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="ok"}', values: 0+300x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="failed"}', values: 0+9x60}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: MpregCallsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, function: f}
+            exp_annotations:
+              summary: 30% of the calls to f fail
+              description: The dashboard's row "Which function, which node" shows where.
+      - {eval_time: 23m, alertname: MpregCallsFail}
+
   - name: a function that takes ten times as long on one node, and one that is slow everywhere
     interval: 30s
     input_series:
