@@ -19,10 +19,13 @@ import (
 // TestRevokedPermissionEndsStreams has functions that return normally when they are canceled, on the entry node and behind it.
 func TestRevokedPermissionEndsStreams(t *testing.T) {
 	calls := map[string]func(context.Context, *mpreg.Client) error{
-		"feed": func(ctx context.Context, c *mpreg.Client) (err error) {
-			for _, err = range c.Stream(ctx, "feed") {
+		"feed": func(ctx context.Context, c *mpreg.Client) error {
+			for _, err := range c.Stream(ctx, "feed") {
+				if err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		},
 		"sink": func(ctx context.Context, c *mpreg.Client) error {
 			_, err := c.Call(ctx, "sink", iter.Seq[int](func(func(int) bool) {}))

@@ -11,10 +11,8 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
-	"github.com/mpreg/mpreg/internal/registry/contract"
+	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
-
-//nolint:depguard // shares its rules with Def.Check
 
 type checkCommand struct {
 	target

@@ -15,10 +15,8 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
-	"github.com/mpreg/mpreg/internal/registry/contract"
+	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // tells which shards have the same type
 )
-
-//nolint:depguard // tells which shards have the same type
 
 type describeCommand struct {
 	target
