@@ -29,29 +29,29 @@ func TestOverview(t *testing.T) {
 		}
 	}
 	sample := &diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
-		counted("anna", offers, 40, 6), counted("bert", offers[:1], 100, 0),
+		counted("anna", offers, 40, 8), counted("bert", offers[:1], 100, 0),
 		{Member: mpreg.Member{Name: "carla", State: "dead", Functions: offers, Since: now.Add(-time.Minute)}},
 		{Member: mpreg.Member{Name: "dora", State: "alive"}, Failure: "no link", Failures: 2},
 	}}
 	o := overviewOf(sample, symptomsOf(sample), "")
 	o.sort("calls")
-	want := `shop · 3 alive, 1 dead · 70 calls/s, 3.0 errors/s · 03:00:00
+	want := `shop · 3 alive, 1 dead · 70 calls/s, 4.0 errors/s · 03:00:00
 
 critical: Node carla is dead
   carla died 1 min ago.
 warning: Node dora is not responding
   Figures are incomplete: no link
 warning: train fails at gpu on anna
-  15% of the calls there fail. Callers see 3.0 errors/s, 4% of all its calls.
+  20% of the calls there fail. Callers see 4.0 errors/s, 6% of all its calls.
 
 NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99  CPU  MEMORY
 carla  dead          -      -        -         -      -      -    -       -
 dora   alive         -      -        -         -      -      -    -       -
 bert   alive         2      5       50         0  768µs  1.0ms    -       -
-anna   alive         2      5       20       3.0  768µs  1.0ms    -       -
+anna   alive         2      5       20       4.0  768µs  1.0ms    -       -
 
 FUNCTION  LOCS  NODES  CALLS/S  ERRORS/S    P50    P99  RUNNING  OLDEST
-train     gpu       2       70       3.0  768µs  1.0ms        0       -
+train     gpu       2       70       4.0  768µs  1.0ms        0       -
 idle\x1b  -         1        0         0      -      -        0       -`
 	if diff := cmp.Diff(want, screen.PlainPicture(o.picture(80, 24))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -46,6 +46,7 @@ func testLiveHeap(t *testing.T, s scenario, connect transport) {
 	callAll, err := s.start(ctx, n, connect)
 	testkit.Must(t, err)
 
+	synctest.Wait() // until the client of a warm-up call has released its result
 	idle := liveHeap()
 	callAll()
 	testkit.Pass(3 * time.Second) // calls that waited for a first result have started
