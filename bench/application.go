@@ -25,16 +25,12 @@ var (
 
 var applicationSection = withRollingRestart(versus(applicationName,
 	"An HTTP front end and six services. A request takes six calls, and its CPU time is summed over the seven processes:",
-	[]matchup{pages(manyCallers), pages(8), pages(1)}))
+	[]match{pages(manyCallers), pages(8), pages(1)}))
 
-func pages(callers int) matchup {
-	return matchup{
-		name: callersName(callers), mpreg: mpregTransit, grpc: grpcTransit,
-		task: func(s settings) task {
-			return task{Operation: pageExperiment, Callers: callers, Span: applicationSpans * s.span}
-		},
-		figures: []figure{{"CPU per request, µs", serverCPU}, {"requests/s", rate}, {"p50, µs", p50}, {"p99, µs", p99}},
-	}
+func pages(callers int) match {
+	return pair(callersName(callers), mpregTransit, grpcTransit, func(s settings) task {
+		return task{Operation: pageExperiment, Callers: callers, Span: applicationSpans * s.span}
+	}, figure{"CPU per request, µs", serverCPU}, figure{"requests/s", rate}, figure{"p50, µs", p50}, figure{"p99, µs", p99})
 }
 
 func callersName(n int) string {

@@ -18,7 +18,9 @@ func TestScenarioCells(t *testing.T) {
 	subject := []series{load(400, time.Millisecond, 1000), {{P50: 30 * time.Microsecond}}}
 	reference := []series{load(100, time.Millisecond, 600), {{P50: 20 * time.Microsecond}}}
 	want := []string{"row", "8", "400 / 100", "4.00 ×", "5.00 / 20.0", "0.25 ×", "30.0 / 20.0", "1.50 ×", "5.00 / 12.0"}
-	if got := (scenario{name: "row", callers: 8}).cells(subject, reference); !slices.Equal(got, want) {
+	m := scenario("row", 0, 8, contender{}, contender{})
+	m.results = []*result{{"mpreg", subject}, {"reference", reference}}
+	if got := scenarioCells(m, m.tasks(settings{})); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -26,7 +28,7 @@ func TestScenarioCells(t *testing.T) {
 func TestScenarioTasks(t *testing.T) {
 	for callers, want := range map[int][]int{1: {1}, 8: {8, 1}} {
 		var got []int
-		for _, task := range (scenario{callers: callers}).tasks(settings{}) {
+		for _, task := range scenario("row", 0, callers, contender{}, contender{}).tasks(settings{}) {
 			got = append(got, task.Callers)
 		}
 		if !slices.Equal(got, want) {

@@ -13,46 +13,33 @@ var slowLink = link{30 * time.Millisecond, 10}
 
 var congestionSection = versus("congestion",
 	"A saturated link of 10 Mbit/s (1.25 MB/s) with a round trip of 30 ms:",
-	[]matchup{
-		{
-			name: "small call beside 8 streams", link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
-			task: func(s settings) task {
-				return task{Operation: besideExperiment, Size: bulkItem, Callers: 8, Span: 2 * s.span, WarmUp: builtIn}
-			},
-			figures: []figure{
-				{"p50, ms", func(s sample) float64 { return p50(s) / 1000 }},
-				{"max, ms", func(s sample) float64 { return worst(s) / 1000 }},
-				{"streams, MB/s", throughput.of},
-			},
+	[]match{
+		congested("small call beside 8 streams", func(s settings) task {
+			return task{Operation: besideExperiment, Size: bulkItem, Callers: 8, Span: 2 * s.span, WarmUp: builtIn}
 		},
-		{
-			name: "burst of expiring results", link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
-			task: func(s settings) task {
-				return task{Operation: burstExperiment, Size: 50_000, Span: s.span, WarmUp: builtIn}
-			},
-			figures: []figure{{"recovery, ms", elapsedMillis}},
-		},
+			figure{"p50, ms", func(s sample) float64 { return p50(s) / 1000 }},
+			figure{"max, ms", func(s sample) float64 { return worst(s) / 1000 }},
+			figure{"streams, MB/s", throughput.of}),
+		congested("burst of expiring results", func(s settings) task {
+			return task{Operation: burstExperiment, Size: 50_000, Span: s.span, WarmUp: builtIn}
+		}, figure{"recovery, ms", elapsedMillis}),
 		overloadedLink(1.2),
 		overloadedLink(3),
-		{
-			name: "2 MB result beside 3 of 100 kB", link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
-			task: func(settings) task {
-				return task{Operation: amongExperiment, Size: 2_000_000, Callers: 3, WarmUp: builtIn}
-			},
-			figures: []figure{{"time, ms", elapsedMillis}},
-		},
+		congested("2 MB result beside 3 of 100 kB", func(settings) task {
+			return task{Operation: amongExperiment, Size: 2_000_000, Callers: 3, WarmUp: builtIn}
+		}, figure{"time, ms", elapsedMillis}),
 	}).inLinkRounds()
+
+func congested(name string, one func(settings) task, figures ...figure) match {
+	return pair(name, mpregCBORService, grpcDefaultService, one, figures...).over(slowLink)
+}
 
 func elapsedMillis(s sample) float64 { return micros(s.Elapsed) / 1000 }
 
-func overloadedLink(load float64) matchup {
-	return matchup{
-		name: fmt.Sprintf("%g × capacity", load), link: slowLink, mpreg: mpregCBORService, grpc: grpcDefaultService,
-		task: func(s settings) task {
-			return task{Operation: saturateExperiment, Size: 100_000, Load: load, Span: s.span, WarmUp: builtIn}
-		},
-		figures: []figure{{"successful, % of capacity", func(s sample) float64 { return 100 * s.Share }}},
-	}
+func overloadedLink(load float64) match {
+	return congested(fmt.Sprintf("%g × capacity", load), func(s settings) task {
+		return task{Operation: saturateExperiment, Size: 100_000, Load: load, Span: s.span, WarmUp: builtIn}
+	}, figure{"successful, % of capacity", func(s sample) float64 { return 100 * s.Share }})
 }
 
 // callBesideStreams measures one caller's small calls while each of the task's callers reads an endless

@@ -20,14 +20,16 @@ type contender struct {
 	// connect connects a client, which is in a process of its own too.
 	connect func(ctx context.Context, address string) (client, error)
 
-	// link lies between the first server and all other processes.
-	link link
-
 	// unshared is set if a connection carries one call at a time, so that each caller needs its own.
 	unshared bool
 
 	// program is the build of this program that runs the processes. It is empty for this one.
 	program string
+}
+
+func (c contender) named(name string) contender {
+	c.name = name
+	return c
 }
 
 // server starts a server. It gets the addresses of the servers that started

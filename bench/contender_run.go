@@ -19,10 +19,10 @@ type contenderRun struct {
 	idleServers, idleClient uint64
 }
 
-// open starts the processes of a contender, and connects the client. profiles is
-// the directory for their profiles, or empty.
-func (c contender) open(ctx context.Context, section, profiles string) (*contenderRun, error) {
-	network, err := c.link.open()
+// open starts the processes of a contender, and connects the client. l lies between the first server and all others.
+// profiles is the directory for their profiles, or empty.
+func (c contender) open(ctx context.Context, section string, l link, profiles string) (*contenderRun, error) {
+	network, err := l.open()
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ const (
 
 var defaultsSection = versus("defaults",
 	"Echo of a struct, with no options on either side. mpreg's codec is JSON, and grpc-go's protobuf:",
-	[]matchup{
+	[]match{
 		withDefaults("10 kB of bytes", echoOperation, 10_000, manyCallers),
 		withDefaults("1 MB of bytes", echoOperation, 1_000_000, 4),
 		withDefaults("1,536 floats", floatsOperation, 1536, manyCallers),
@@ -25,7 +25,7 @@ var defaultsSection = versus("defaults",
 		withDefaults("one call in 50 waits 1 ms", missOperation, echoBytes, manyCallers),
 	})
 
-func withDefaults(name, operation string, size, callers int) matchup {
+func withDefaults(name, operation string, size, callers int) match {
 	return unaryCalls(name, mpregJSONService, callers).against(grpcDefaultService).with(func(t *task) {
 		t.Operation = operation
 		t.Size = size

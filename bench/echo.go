@@ -87,5 +87,5 @@ func echoPlot(results []*result) string {
 		panels[1].values = append(panels[1].values, r.series[echoMany].median(cpu))
 		panels[2].values = append(panels[2].values, r.series[0].median(p50))
 	}
-	return plot(rows, func(row string) bool { return strings.HasPrefix(row, "mpreg") }, panels)
+	return plot(rows, isMpreg, panels)
 }

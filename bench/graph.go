@@ -12,7 +12,7 @@ import (
 var graphSection = compare("graph",
 	"One request against the same work as separate calls, on three nodes. Values are small and in CBOR "+
 		"unless the row says otherwise. Each pair is request / separate calls, for the whole graph:",
-	[]scenario{
+	[]match{
 		graphOn(plainCluster, "chain of 3", chain(clusterNodes...), smallValue, manyCallers, cbor),
 		graphOn(securedCluster, "chain of 3, secured", chain(clusterNodes...), smallValue, manyCallers, cbor),
 		graphOn(plainCluster, "chain of 3, client 1 ms away", chain(clusterNodes...), smallValue, 1, cbor, mpreg.WithDialer(dialDelayed)),
@@ -26,8 +26,8 @@ var graphSection = compare("graph",
 	})
 
 // graphOn compares the two forms of a shape.
-func graphOn(d deployment, name string, s shape, size, callers int, opts ...mpreg.ClientOption) scenario {
-	return scenario{name, size, callers, d.run(s.request, opts...), d.run(s.calls, opts...)}
+func graphOn(d deployment, name string, s shape, size, callers int, opts ...mpreg.ClientOption) match {
+	return scenario(name, size, callers, d.run(s.request, opts...), d.run(s.calls, opts...))
 }
 
 // delayedConn adds a millisecond to each round trip of a lone caller.

@@ -69,7 +69,7 @@ func runIdle(ctx context.Context, s settings, rows []string) ([]table, error) {
 
 // measureIdle returns the server's CPU time during the pause, and its memory afterwards.
 func measureIdle(ctx context.Context, c contender, s settings, pause time.Duration) (_ sample, err error) {
-	m, err := c.open(ctx, "idle", s.profiles)
+	m, err := c.open(ctx, "idle", link{}, s.profiles)
 	if err != nil {
 		return sample{}, err
 	}

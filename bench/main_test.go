@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 // their speed. TestContenders and TestExperiments cover the rows that are omitted here.
 func TestTables(t *testing.T) {
 	chosen, err := choose(`^application/1 caller|^stubs/gateway, 14|^defaults/(1,536|90|one)|^production/|` +
-		`^secured/secured relayed vs net|^graph/chain of 3$|^payload/2 kB struct, CBOR|^transport/in process|` +
+		`^secured/secured relayed vs net|^graph/chain of 3:|^payload/2 kB struct, CBOR|^transport/in process|` +
 		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
 		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|` +
 		`^peers/5,000 calls/s: (mpreg cbor|net/rpc)$|` +
@@ -49,7 +49,7 @@ func TestTables(t *testing.T) {
 			continue
 		}
 		for _, row := range s.rows {
-			row, _, _ = strings.Cut(row, ": ") // a race has one line for all its entrants
+			row, _, _ = strings.Cut(row, ": ") // a match has its lines for all its contenders
 			if !strings.Contains(out.String(), "\n| "+row+" ") {
 				t.Errorf("%s has no row %q", s.name, row)
 			}

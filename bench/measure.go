@@ -206,6 +206,29 @@ func (s series) median(figure func(sample) float64) float64 {
 	return median(values)
 }
 
+// format returns the median of a figure, or none if there are no samples.
+func (s series) format(figure func(sample) float64) string {
+	if len(s) == 0 {
+		return none
+	}
+	return number(s.median(figure))
+}
+
+// to formats a figure as a multiple of the same figure of base. It takes the median of the
+// per-round ratios, because background load slows both sides of a round alike.
+func (s series) to(base series, figure func(sample) float64) string {
+	var ratios []float64
+	for i := range min(len(s), len(base)) {
+		if b := figure(base[i]); b > 0 {
+			ratios = append(ratios, figure(s[i])/b)
+		}
+	}
+	if len(ratios) == 0 {
+		return none
+	}
+	return ratio(median(ratios), 1)
+}
+
 // median sorts values and returns their median. It is 0 if there are none.
 func median(values []float64) float64 {
 	if len(values) == 0 {

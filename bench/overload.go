@@ -116,9 +116,10 @@ func (g overloadGroup) run(ctx context.Context, s settings) (lines [][]string, e
 	}
 	samples := make([][]series, len(g.contenders))
 	err = concurrently(len(g.contenders), func(i int) error {
-		results, err := runContenders(ctx, s, "overload", g.contenders[i:i+1], tasks)
+		m := match{tasks: func(settings) []task { return tasks }}
+		err := m.run(ctx, s, "overload", g.contenders[i:i+1])
 		if err == nil {
-			samples[i] = results[0].series
+			samples[i] = m.results[0].series
 		}
 		return err
 	})

@@ -34,10 +34,10 @@ var (
 	orderEcho = payload[Order]{"Order", newOrder, func(a, b Order) bool { return a.Bill == b.Bill && len(a.Items) == len(b.Items) }}
 )
 
-func (p payload[T]) inBothCodecs(name string, size, callers int) []scenario {
-	return []scenario{
-		{name + ", CBOR", size, callers, plainCluster.run(p.workload, cbor), p.overGob(false)},
-		{name + ", JSON", size, callers, plainCluster.run(p.workload), p.overGob(false)},
+func (p payload[T]) inBothCodecs(name string, size, callers int) []match {
+	return []match{
+		scenario(name+", CBOR", size, callers, plainCluster.run(p.workload, cbor), p.overGob(false)),
+		scenario(name+", JSON", size, callers, plainCluster.run(p.workload), p.overGob(false)),
 	}
 }
 

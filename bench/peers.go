@@ -4,8 +4,6 @@ import (
 	"context"
 	"io"
 	"time"
-
-	"github.com/mpreg/mpreg"
 )
 
 // peer is a library that can serve and call any method. To add one, write its file and add it to peers.
@@ -47,7 +45,7 @@ var (
 	fixedRate       = task{Callers: manyCallers, Rate: 5000}
 )
 
-var peersSection = raceSection("peers", []race{
+var peersSection = matchSection("peers", []match{
 	unaryRace("100 B, 1 caller", messageMethod, plainCluster, oneCaller),
 	unaryRace("100 B, 64 callers", messageMethod, plainCluster, busyConnection),
 	unaryRace("100 B, 1,000 callers", messageMethod, plainCluster, thousandCallers),
@@ -62,7 +60,7 @@ var peersSection = raceSection("peers", []race{
 	unaryRace("5,000 calls/s", messageMethod, plainCluster, fixedRate),
 	httpRace("HTTP", plainCluster),
 	httpRace("HTTP, access file", accessCluster),
-})
+}, raceTables)
 
 // The names of the subjects of a race.
 const (
@@ -71,21 +69,14 @@ const (
 )
 
 // unaryRace returns a race of all peers. Only mpreg has the deployment's features.
-func unaryRace(name string, m method, d deployment, load task) race {
-	subject := func(name string, opts ...mpreg.ClientOption) entrant {
-		return entrant{role: subjectRole, name: name, contender: m.onNode(d, opts...)}
-	}
-	r := race{name: name, load: load, entrants: []entrant{subject(cborSubject, cbor), subject(jsonSubject)}}
+func unaryRace(name string, m method, d deployment, load task) match {
+	list := []contender{m.onNode(d, cbor).named(cborSubject), m.onNode(d).named(jsonSubject)}
 	for _, p := range peers {
-		r.entrants = append(r.entrants, entrant{role: peerRole, name: p.name, contender: p.contender(m)})
+		list = append(list, p.contender(m))
 	}
-	r.entrants = append(r.entrants, entrant{role: limitRole, name: limit.name, contender: limit.contender(m)})
-	return r
+	return race(name, load, append(list, limit.contender(m))...)
 }
 
-func httpRace(name string, d deployment) race {
-	return race{name: name, load: busyConnection, entrants: []entrant{
-		{role: subjectRole, name: jsonSubject, contender: overHTTP(messageMethod.node(d))},
-		{role: peerRole, name: "net/http", contender: overHTTP(serveHTTPEcho)},
-	}}
+func httpRace(name string, d deployment) match {
+	return race(name, busyConnection, overHTTP(messageMethod.node(d)).named(jsonSubject), overHTTP(serveHTTPEcho).named("net/http"))
 }

@@ -28,7 +28,7 @@ type production struct{ traces bool }
 
 var productionSection = versus("production",
 	"An echo of 100 B over two hops, with TLS, a JWT and metrics on both sides. grpc-go's middle process is a proxy:",
-	[]matchup{
+	[]match{
 		unaryCalls("gRPC client and gateway",
 			serviceContender("mpreg gateway", production{}.dialGRPC, production{}.node, production{}.gateway), manyCallers).
 			against(production{}.grpc("grpc-go")),

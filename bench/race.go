@@ -1,173 +1,99 @@
 package main
 
-import (
-	"context"
-	"slices"
-)
+import "strings"
 
-// race is a row in which mpreg and its peers do the same work under the same load.
-type race struct {
-	name     string
-	load     task // without an operation, a size or a span
-	entrants []entrant
-}
+// finalistScore is the share of the best peer's score with which a peer stays in a race.
+const finalistScore = 0.8
 
-// entrant is a contender in a race.
-type entrant struct {
-	name      string // within the race
-	role      role
-	contender contender
-	samples   series // one for each round in which it took part, from the first
-}
+var cpuFigure = figure{"CPU, µs", cpu}
 
-type role int
-
-const (
-	subjectRole    role = iota
-	otherBuildRole      // a subject in the program of the -with flag
-	peerRole
-	limitRole // shown, but never the best peer
-)
-
-// All entrants take part in one of heatShare rounds. The remaining time goes to the subjects, and to the peers
-// that have at least finalistScore of the best peer's score.
-const (
-	heatShare     = 5
-	finalistScore = 0.8
-)
-
-// raceSection returns a section whose rows are named "race: entrant", so that -run can select either.
-func raceSection(name string, races []race) section {
-	s := section{name: name}
-	for _, r := range races {
-		for i := range r.entrants {
-			e := &r.entrants[i]
-			e.contender.name = r.name + ": " + e.name
-			s.rows = append(s.rows, e.contender.name)
-			s.contenders = append(s.contenders, e.contender)
+// race returns a match in which mpreg and its peers echo under a load, which has no operation, size or span.
+func race(name string, load task, contenders ...contender) match {
+	m := match{name: name, contenders: contenders, figures: []figure{{"calls/s", rate}}, isFinalist: staysInRace}
+	if load.Rate > 0 {
+		m.figures = []figure{cpuFigure}
+	}
+	m.tasks = func(s settings) []task {
+		t := load
+		t.Operation = echoOperation
+		t.Size = s.echo
+		t.Uncancelable = true
+		t.Span = s.span
+		if t.Connections > 1 {
+			t.Span *= 2 // a call takes tens of milliseconds
 		}
+		return []task{t}
 	}
-	s.run = func(ctx context.Context, set settings, rows []string) ([]table, error) {
-		var finished []race
-		for _, r := range races {
-			r = r.among(rows, set.otherBuild)
-			if len(r.entrants) == 0 {
-				continue
-			}
-			if err := r.run(ctx, set, name); err != nil {
-				return nil, err
-			}
-			finished = append(finished, r)
-		}
-		return raceTables(name, finished), nil
-	}
-	return s
+	return m
 }
 
-// among returns a copy of the race with the selected entrants, and with their counterparts in another build.
-func (r race) among(rows []string, otherBuild string) race {
-	all := r.entrants
-	r.entrants = nil
-	for _, e := range all {
-		if !slices.Contains(rows, e.contender.name) {
-			continue
-		}
-		r.entrants = append(r.entrants, e)
-		if e.role == subjectRole && otherBuild != "" {
-			e.role = otherBuildRole
-			e.contender.program = otherBuild
-			r.entrants = append(r.entrants, e)
-		}
-	}
-	return r
+func isPeer(r *result) bool {
+	return !isMpreg(r.name) && r.name != otherBuildLabel && r.name != limit.name
 }
 
-// run records the samples of the entrants. Each gets new processes.
-func (r race) run(ctx context.Context, set settings, section string) (err error) {
-	var open closers
-	defer open.closeInto(&err)
-	var probes []probe
-	for i := range r.entrants {
-		e := &r.entrants[i]
-		m, err := e.contender.open(ctx, section, set.profiles)
-		if err != nil {
-			return err
-		}
-		open = append(open, m)
-		probes = append(probes, m.probe(&e.samples, r.task(set)))
+func staysInRace(m match, r *result) bool {
+	if isPeer(r) {
+		return m.score(r) >= finalistScore*m.score(m.bestPeer())
 	}
-	heats := (set.rounds + heatShare - 1) / heatShare
-	if err := interleave(ctx, heats, probes); err != nil {
-		return err
-	}
-	var finals []probe
-	for i, e := range r.entrants {
-		if r.isFinalist(e) {
-			finals = append(finals, probes[i])
-		}
-	}
-	return interleave(ctx, set.rounds-heats, finals)
+	return r.name != limit.name || len(m.results) == 1
 }
 
-func (r race) task(set settings) task {
-	t := r.load
-	t.Operation = echoOperation
-	t.Size = set.echo
-	t.Uncancelable = true
-	t.Span = set.span
-	if t.Connections > 1 {
-		t.Span *= 2 // a call takes tens of milliseconds
+// score is higher for a better contender.
+func (m match) score(r *result) float64 {
+	f := m.figures[0]
+	if f.name == cpuFigure.name {
+		return 1 / r.series[0].median(f.of)
 	}
-	return t
+	return r.series[0].median(f.of)
 }
 
-func (r race) isFinalist(e entrant) bool {
-	switch e.role {
-	case peerRole:
-		return r.score(e) >= finalistScore*r.score(r.bestPeer())
-	case limitRole:
-		return len(r.entrants) == 1
-	default:
-		return true
-	}
-}
-
-// figure returns what the entrants are compared by.
-func (r race) figure() figure {
-	if r.load.Rate > 0 {
-		return figure{"CPU, µs", cpu}
-	}
-	return figure{"calls/s", rate}
-}
-
-// score is higher for a better entrant.
-func (r race) score(e entrant) float64 {
-	if r.load.Rate > 0 {
-		return 1 / e.samples.median(cpu)
-	}
-	return e.samples.median(rate)
-}
-
-// bestPeer returns the best of the peers that took part in the most rounds, or an entrant without samples.
-func (r race) bestPeer() entrant {
-	best := entrant{name: none}
-	for _, e := range r.entrants {
-		if e.role != peerRole || len(e.samples) < len(best.samples) {
-			continue
-		}
-		if len(e.samples) > len(best.samples) || r.score(e) > r.score(best) {
-			best = e
+// bestPeer returns the best of the peers that took part in the most rounds, or a result without samples.
+func (m match) bestPeer() *result {
+	best := &result{name: none, series: make([]series, 1)}
+	for _, r := range m.results {
+		rounds, most := len(r.series[0]), len(best.series[0])
+		if isPeer(r) && (rounds > most || rounds == most && m.score(r) > m.score(best)) {
+			best = r
 		}
 	}
 	return best
 }
 
-// samples returns those of an entrant, or nil if it was not selected.
-func (r race) samples(name string, as role) series {
-	for _, e := range r.entrants {
-		if e.name == name && e.role == as {
-			return e.samples
-		}
+// raceTables returns the ratios of the races, and the costs behind them.
+func raceTables(_ settings, finished []match) []table {
+	ratios := table{
+		title:   "mpreg as a multiple of the best peer of each row. Rows have 64 callers and 100 B messages unless they say otherwise:",
+		columns: []string{"peers", "figure", "best peer", "its figure", cborSubject, jsonSubject, limit.name},
 	}
-	return nil
+	costs := table{
+		title:   "The cost of a call, for client and server combined. Each cell is " + cborSubject + " / " + jsonSubject + " / best peer:",
+		columns: []string{"peers", "CPU, µs", "allocations", "reads and writes"},
+	}
+	for _, m := range inEachBuild(finished) {
+		ratios.add(ratioCells(m)...)
+		costs.add(costCells(m)...)
+	}
+	return []table{ratios, costs}
+}
+
+func ratioCells(m match) []string {
+	f := m.figures[0]
+	best := m.bestPeer()
+	cells := []string{m.name, f.name, best.name, best.series[0].format(f.of)}
+	for _, name := range []string{cborSubject, jsonSubject, limit.name} {
+		cells = append(cells, seriesOf(m.results, name, 0).to(best.series[0], f.of))
+	}
+	return cells
+}
+
+func costCells(m match) []string {
+	cells := []string{m.name}
+	for _, cost := range []func(sample) float64{cpu, allocs, syscalls} {
+		cells = append(cells, strings.Join([]string{
+			seriesOf(m.results, cborSubject, 0).format(cost),
+			seriesOf(m.results, jsonSubject, 0).format(cost),
+			m.bestPeer().series[0].format(cost),
+		}, " / "))
+	}
+	return cells
 }

@@ -6,52 +6,48 @@ import (
 	"time"
 )
 
-// entered returns an entrant that made so many calls in each round, with one second of CPU time.
-func entered(name string, as role, calls ...int) entrant {
-	e := entrant{name: name, role: as}
+// entered returns the result of so many calls in each round, with one second of CPU time.
+func entered(name string, calls ...int) *result {
+	var samples series
 	for _, n := range calls {
-		e.samples = append(e.samples, sample{Calls: n, Elapsed: time.Second, Server: usage{CPU: time.Second}})
+		samples = append(samples, sample{Calls: n, Elapsed: time.Second, Server: usage{CPU: time.Second}})
 	}
-	return e
+	return &result{name, []series{samples}}
 }
 
 func TestRaceComparesWithBestPeer(t *testing.T) {
-	r := race{entrants: []entrant{
-		entered(cborSubject, subjectRole, 400, 200),
-		entered(cborSubject, otherBuildRole, 600, 300),
-		entered("eliminated", peerRole, 155), // its only round was a fast one
-		entered("second", peerRole, 190, 90),
-		entered("first", peerRole, 200, 100),
-		entered(limit.name, limitRole, 1000),
-	}}
+	results := []*result{
+		entered(cborSubject, 400, 200),
+		entered(otherBuildLabel, 600, 300),
+		entered("eliminated", 155), // its only round was a fast one
+		entered("second", 190, 90),
+		entered("first", 200, 100),
+		entered(limit.name, 1000),
+	}
 	for _, row := range []struct {
-		load     task
-		subjects role
-		want     []string
+		load  task
+		build int
+		want  []string
 	}{
-		{busyConnection, subjectRole, []string{"row", "calls/s", "first", "150", "2.00 ×", none, "5.00 ×"}},
-		{busyConnection, otherBuildRole, []string{"row", "calls/s", "first", "150", "3.00 ×", none, "5.00 ×"}},
-		{fixedRate, subjectRole, []string{"row", "CPU, µs", "first", "7,500", "0.50 ×", none, "0.20 ×"}},
+		{busyConnection, 0, []string{"row", "calls/s", "first", "150", "2.00 ×", none, "5.00 ×"}},
+		{busyConnection, 1, []string{otherBuildLabel, "calls/s", "first", "150", "3.00 ×", none, "5.00 ×"}},
+		{fixedRate, 0, []string{"row", "CPU, µs", "first", "7,500", "0.50 ×", none, "0.20 ×"}},
 	} {
-		r.load = row.load
-		if got := r.ratioCells("row", row.subjects); !slices.Equal(got, row.want) {
+		m := race("row", row.load)
+		m.results = results
+		if got := ratioCells(inEachBuild([]match{m})[row.build]); !slices.Equal(got, row.want) {
 			t.Errorf("got %q, want %q", got, row.want)
 		}
 	}
 }
 
 func TestRaceFinalists(t *testing.T) {
-	r := race{entrants: []entrant{
-		entered(cborSubject, subjectRole, 1),
-		entered("best", peerRole, 100),
-		entered("close", peerRole, 81),
-		entered("slow", peerRole, 79),
-		entered(limit.name, limitRole, 1000),
-	}}
+	m := race("row", busyConnection)
+	m.results = []*result{entered(cborSubject, 1), entered("best", 100), entered("close", 81), entered("slow", 79), entered(limit.name, 1000)}
 	var got []string
-	for _, e := range r.entrants {
-		if r.isFinalist(e) {
-			got = append(got, e.name)
+	for _, r := range m.results {
+		if m.isFinalist(m, r) {
+			got = append(got, r.name)
 		}
 	}
 	if want := []string{cborSubject, "best", "close"}; !slices.Equal(got, want) {

@@ -14,10 +14,10 @@ const restartRow = "rolling restart"
 
 // withRollingRestart adds the rolling restart to the application's section, in a table of its own.
 func withRollingRestart(s section) section {
-	runMatchups := s.run
+	runMatches := s.run
 	s.rows = append(s.rows, restartRow)
 	s.run = func(ctx context.Context, set settings, rows []string) ([]table, error) {
-		tables, err := runMatchups(ctx, set, rows)
+		tables, err := runMatches(ctx, set, rows)
 		if err != nil || !slices.Contains(rows, restartRow) {
 			return tables, err
 		}
@@ -121,7 +121,7 @@ func (a *application) frontEnd() *process { return a.processes[len(transit.Servi
 
 // start returns a new process for a server, once it is ready.
 func (a *application) start(ctx context.Context, server int) (*process, error) {
-	p := part{Section: applicationName, Contender: mpregTransit.name, Server: server, Addresses: []string{a.seed.URL()}}
+	p := part{Section: applicationName, Contender: pages(manyCallers).row(mpregTransit), Server: server, Addresses: []string{a.seed.URL()}}
 	return startProcess(ctx, localhost, p)
 }
 

@@ -49,6 +49,16 @@ const (
 	linkRounds = 5 // on a slow or distant link, or with a slow function
 )
 
+func (s section) inLongRounds() section {
+	s.stretch = longRounds
+	return s
+}
+
+func (s section) inLinkRounds() section {
+	s.stretch = linkRounds
+	return s
+}
+
 // of returns the settings for a section.
 func (s settings) of(one section) settings {
 	if one.stretch > 0 {

@@ -27,9 +27,9 @@ var directCall, relayedCall = chain("a").calls, chain("b").calls
 var securedSection = compare("secured",
 	"A 100 B call in CBOR. Secured nodes have TLS, an access file and metrics; plain nodes have none of them. "+
 		"net/rpc runs over TLS and is never relayed. Each pair is subject / reference:",
-	[]scenario{
-		{"secured direct vs net/rpc", smallValue, manyCallers, securedCluster.run(directCall, cbor), bytesEcho.overGob(true)},
-		{"secured relayed vs net/rpc", smallValue, manyCallers, securedCluster.run(relayedCall, cbor), bytesEcho.overGob(true)},
+	[]match{
+		scenario("secured direct vs net/rpc", smallValue, manyCallers, securedCluster.run(directCall, cbor), bytesEcho.overGob(true)),
+		scenario("secured relayed vs net/rpc", smallValue, manyCallers, securedCluster.run(relayedCall, cbor), bytesEcho.overGob(true)),
 		overhead("secured direct", securedCluster, directCall),
 		overhead("secured relayed", securedCluster, relayedCall),
 		overhead("TLS", deployment{tls: true}, directCall),
@@ -37,8 +37,8 @@ var securedSection = compare("secured",
 	})
 
 // overhead compares a deployment with a plain cluster.
-func overhead(name string, d deployment, w workload) scenario {
-	return scenario{name + " vs plain", smallValue, manyCallers, d.run(w, cbor), plainCluster.run(w, cbor)}
+func overhead(name string, d deployment, w workload) match {
+	return scenario(name+" vs plain", smallValue, manyCallers, d.run(w, cbor), plainCluster.run(w, cbor))
 }
 
 const clientToken, nodeToken = "app", "node"

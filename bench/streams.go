@@ -10,7 +10,7 @@ const shortStream = 2000
 
 var streamsSection = versus("streams",
 	"Items of about 30 B on loopback, in streams of 2,000. Ping-pong sends one item each way on an open stream:",
-	[]matchup{
+	[]match{
 		smallItems("down, CBOR", link{}, downloadExperiment, mpregCBORService),
 		smallItems("down, JSON", link{}, downloadExperiment, mpregJSONService),
 		smallItems("up, CBOR", link{}, uploadExperiment, mpregCBORService),
@@ -20,19 +20,15 @@ var streamsSection = versus("streams",
 
 var lanSection = versus("lan",
 	"Items of about 30 B in CBOR, in streams of 2,000, with a round trip of 2 ms:",
-	[]matchup{
+	[]match{
 		smallItems("down", lan, downloadExperiment, mpregCBORService),
 		smallItems("up", lan, uploadExperiment, mpregCBORService),
 	})
 
 var itemRate = figure{"items/s", rate}
 
-func smallItems(name string, l link, experiment string, subject contender) matchup {
-	return matchup{
-		name: name, link: l, mpreg: subject, grpc: grpcTunedService,
-		task: func(s settings) task {
-			return task{Operation: experiment, Size: smallItem, Items: shortStream, Callers: 1, Span: s.span}
-		},
-		figures: []figure{itemRate, {"CPU per item, µs", cpu}},
-	}
+func smallItems(name string, l link, experiment string, subject contender) match {
+	return pair(name, subject, grpcTunedService, func(s settings) task {
+		return task{Operation: experiment, Size: smallItem, Items: shortStream, Callers: 1, Span: s.span}
+	}, itemRate, figure{"CPU per item, µs", cpu}).over(l)
 }

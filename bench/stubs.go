@@ -23,7 +23,7 @@ var (
 
 var stubsSection = versus("stubs",
 	"The same generated stubs and handlers on both libraries. CPU time is summed over the client and the servers:",
-	[]matchup{
+	[]match{
 		unaryCalls("unary, 64 callers", mpregStubs, manyCallers),
 		unaryCalls("the same, against stream workers", mpregStubs, manyCallers).against(workerStubs),
 		unaryCalls("unary, 1 MB", mpregStubs, 4).with(func(t *task) { t.Size = 1_000_000 }),
@@ -45,32 +45,24 @@ var stubsSection = versus("stubs",
 		stubStream("gateway, server stream", gatewayStubs, downloadExperiment, smallItem).against(proxyStubs),
 	})
 
-func unaryCalls(name string, subject contender, callers int) matchup {
+func unaryCalls(name string, subject contender, callers int) match {
 	speed := figure{"calls/s", rate}
 	if callers == 1 {
 		speed = figure{"p50, µs", p50}
 	}
-	return matchup{
-		name: name, mpreg: subject, grpc: grpcStubs,
-		task: func(s settings) task {
-			return task{Operation: echoOperation, Size: s.echo, Callers: callers, Span: s.span}
-		},
-		figures: []figure{speed, {"CPU per call, µs", cpu}},
-	}
+	return pair(name, subject, grpcStubs, func(s settings) task {
+		return task{Operation: echoOperation, Size: s.echo, Callers: callers, Span: s.span}
+	}, speed, figure{"CPU per call, µs", cpu})
 }
 
-func stubStream(name string, subject contender, experiment string, itemBytes int) matchup {
+func stubStream(name string, subject contender, experiment string, itemBytes int) match {
 	items := shortStream
 	if itemBytes > smallItem {
 		items = 0 // one stream for the whole measurement
 	}
-	return matchup{
-		name: name, mpreg: subject, grpc: grpcStubs,
-		task: func(s settings) task {
-			return task{Operation: experiment, Size: itemBytes, Items: items, Callers: 1, Span: s.span}
-		},
-		figures: []figure{itemRate, {"CPU per item, µs", cpu}},
-	}
+	return pair(name, subject, grpcStubs, func(s settings) task {
+		return task{Operation: experiment, Size: itemBytes, Items: items, Callers: 1, Span: s.span}
+	}, itemRate, figure{"CPU per item, µs", cpu})
 }
 
 var handlerNode = mpregNode(mpreg.Config{}, nil, func(s *mpreg.Server) error {

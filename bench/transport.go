@@ -8,8 +8,8 @@ import (
 
 var transportSection = compare("transport",
 	"Small JSON calls from a node's own process. Each pair is subject / reference:",
-	[]scenario{
-		{"in process vs socket", smallValue, manyCallers, contender{connect: connectInProcess}, plainCluster.run(directCall)},
+	[]match{
+		scenario("in process vs socket", smallValue, manyCallers, contender{connect: connectInProcess}, plainCluster.run(directCall)),
 	})
 
 // connectInProcess starts a node in the client's process.

@@ -1,95 +1,55 @@
 package main
 
-import (
-	"context"
-	"slices"
-)
-
-// matchup is a row that runs one experiment with mpreg and with grpc-go, each on a link of its own.
-type matchup struct {
-	name        string
-	link        link
-	mpreg, grpc contender
-	task        func(settings) task
-	figures     []figure // each has a line of the table
+// pair returns a match of a subject and a reference, with one task.
+func pair(name string, subject, reference contender, one func(settings) task, figures ...figure) match {
+	return match{
+		name:       name,
+		contenders: []contender{subject, reference},
+		tasks:      func(s settings) []task { return []task{one(s)} },
+		figures:    figures,
+	}
 }
 
-// against returns m with another reference.
-func (m matchup) against(reference contender) matchup {
-	m.grpc = reference
+// against returns a pair with another reference.
+func (m match) against(reference contender) match {
+	m.contenders = []contender{m.contenders[0], reference}
 	return m
 }
 
-// with returns m with a changed task.
-func (m matchup) with(change func(*task)) matchup {
-	usual := m.task
-	m.task = func(s settings) task {
-		t := usual(s)
-		change(&t)
-		return t
+// over returns m with an emulated link, of which each contender gets its own.
+func (m match) over(l link) match {
+	m.link = l
+	return m
+}
+
+// with returns a pair with a changed task.
+func (m match) with(change func(*task)) match {
+	usual := m.tasks
+	m.tasks = func(s settings) []task {
+		tasks := usual(s)
+		change(&tasks[0])
+		return tasks
 	}
 	return m
 }
 
-// figure is a quantity that is read from a sample.
-type figure struct {
-	name string
-	of   func(sample) float64
+// sides returns the samples of a pair for a task.
+func (m match) sides(task int) (subject, reference series) {
+	return seriesOf(m.results, m.contenders[0].name, task), seriesOf(m.results, m.contenders[1].name, task)
 }
 
-// versus returns a section with one table of matchups.
-func versus(name, title string, matchups []matchup) section {
-	s := section{name: name}
-	for _, m := range matchups {
-		s.rows = append(s.rows, m.name)
-		s.contenders = withContenders(s.contenders, m.mpreg, m.grpc)
-		if m.link != (link{}) {
-			s.requires = canEmulate
-		}
-	}
-	s.run = func(ctx context.Context, set settings, rows []string) ([]table, error) {
-		t := table{title: title, columns: []string{name, "figure", "mpreg", matchups[0].grpc.name, "ratio"}}
-		for _, m := range matchups {
-			if !slices.Contains(rows, m.name) {
-				continue
-			}
-			subject, reference, err := m.run(ctx, set, name)
-			if err != nil {
-				return nil, err
-			}
+// versus returns a section with one table, which has a line for each figure of each pair.
+func versus(name, title string, pairs []match) section {
+	return matchSection(name, pairs, func(_ settings, finished []match) []table {
+		t := table{title: title, columns: []string{name, "figure", "mpreg", pairs[0].contenders[1].name, "ratio"}}
+		for _, m := range inEachBuild(finished) {
+			subject, reference := m.sides(0)
 			label := m.name
 			for _, f := range m.figures {
-				t.add(label, f.name, number(subject.median(f.of)), number(reference.median(f.of)), subject.to(reference, f.of))
+				t.add(label, f.name, subject.format(f.of), reference.format(f.of), subject.to(reference, f.of))
 				label = ""
 			}
 		}
-		return []table{t}, nil
-	}
-	return s
-}
-
-// withContenders appends the contenders that the list does not have yet.
-func withContenders(list []contender, more ...contender) []contender {
-	for _, c := range more {
-		if !slices.ContainsFunc(list, func(other contender) bool { return other.name == c.name }) {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
-func (m matchup) run(ctx context.Context, set settings, section string) (subject, reference series, err error) {
-	m.mpreg.link = m.link
-	m.grpc.link = m.link
-	t := m.task(set)
-	discarded := 0
-	if t.WarmUp == firstRound {
-		discarded = 1
-	}
-	set.rounds += discarded
-	results, err := runContenders(ctx, set, section, []contender{m.mpreg, m.grpc}, []task{t})
-	if err != nil {
-		return nil, nil, err
-	}
-	return results[0].series[0][discarded:], results[1].series[0][discarded:], nil
+		return []table{t}
+	})
 }

@@ -10,26 +10,18 @@ var wanSection = versus("wan",
 	slices.Concat(transfersOver(link{30 * time.Millisecond, 500}), transfersOver(link{100 * time.Millisecond, 500})),
 ).inLinkRounds()
 
-func transfersOver(l link) []matchup {
-	values := func(name, experiment string, subject, reference contender) matchup {
-		return matchup{
-			name: name + ", " + l.String(), link: l, mpreg: subject, grpc: reference,
-			task: func(s settings) task {
-				return task{Operation: experiment, Size: s.large, Callers: 1, Span: s.span, WarmUp: firstRound}
-			},
-			figures: []figure{throughput},
-		}
+func transfersOver(l link) []match {
+	values := func(name, experiment string, subject, reference contender) match {
+		return pair(name+", "+l.String(), subject, reference, func(s settings) task {
+			return task{Operation: experiment, Size: s.large, Callers: 1, Span: s.span, WarmUp: firstRound}
+		}, throughput).over(l)
 	}
-	stream := func(name, experiment string, itemBytes int, f figure) matchup {
-		return matchup{
-			name: name + ", " + l.String(), link: l, mpreg: mpregCBORService, grpc: grpcDefaultService,
-			task: func(s settings) task {
-				return task{Operation: experiment, Size: itemBytes, Callers: 1, Span: 2 * s.span, WarmUp: firstRound}
-			},
-			figures: []figure{f},
-		}
+	stream := func(name, experiment string, itemBytes int, f figure) match {
+		return pair(name+", "+l.String(), mpregCBORService, grpcDefaultService, func(s settings) task {
+			return task{Operation: experiment, Size: itemBytes, Callers: 1, Span: 2 * s.span, WarmUp: firstRound}
+		}, f).over(l)
 	}
-	return []matchup{
+	return []match{
 		values("16 MiB result", resultExperiment, mpregCBORService, grpcDefaultService),
 		values("16 MiB between nodes", intermediateExperiment, mpregTwoNodes, grpcTwoServers),
 		stream("result stream", downloadExperiment, bulkItem, throughput),
