@@ -88,12 +88,18 @@ func (deafListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0
 // joinSlowly adds a node that receives over down.
 func joinSlowly(t *testing.T, c *mpregtest.Cluster, down *downlink) *mpreg.Server {
 	t.Helper()
+	return joinThrough(t, c, func(conn net.Conn) net.Conn { return slowConn{conn, down} })
+}
+
+// joinThrough adds a node that cannot be dialed, and wraps its connections.
+func joinThrough(t *testing.T, c *mpregtest.Cluster, wrap func(net.Conn) net.Conn) *mpreg.Server {
+	t.Helper()
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := c.Dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		return slowConn{conn, down}, nil
+		return wrap(conn), nil
 	}
 	var listener deafListener
 	listener.closed, listener.close = context.WithCancel(context.Background())

@@ -168,6 +168,7 @@ func TestRetriesLeaveTimeToFinish(t *testing.T) {
 			f := newFragileWorkers(t, idempotentF, 0)
 			victim := f.start(0, idempotentF)
 			f.start(0, idempotentF)
+			synctest.Wait() // until both have registered
 			client := f.Node(0).Client().With(mpreg.Timeout(ran + 14*time.Second))
 			for round := range 2 {
 				var calls sync.WaitGroup

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // TestLimitHoldsUnderOverload sends one key ten times the calls that its owner can run, through all nodes, and hedges them.
@@ -57,29 +58,44 @@ func TestRollingRestartMovesKeysTwice(t *testing.T) {
 	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 20, where(mpreg.Sharded()))
-		last, moves := place(t, c.Node(0).Server().Client()), 0
-		observe := func(through int) {
-			for key, node := range place(t, c.Node(through%20).Server().Client()) {
-				if node != last[key] {
-					last[key] = node
-					moves++
+		through := func(i int) [keys]string { return place(t, c.Node(i%20).Server().Client()) }
+		home := through(0)
+		for i, node := range c.Nodes() {
+			away, successors := home, map[int]*mpreg.Server{}
+			for key := range keys {
+				if home[key] == node.Name() {
+					away[key] = ownersOf(t, node.Server(), key, 2)[1].Name
+					successors[key] = c.Node(slices.IndexFunc(c.Nodes(), func(n *mpregtest.Node) bool { return n.Name() == away[key] })).Server()
 				}
 			}
-		}
-		for i, node := range c.Nodes() {
 			stopped := testkit.Later(func() (any, error) { return nil, node.Stop() })
+			last := home
 			for k := range 4 {
-				observe(i + 1 + 5*k)
+				for key, got := range through(i + 1 + 5*k) {
+					if got != last[key] && got != away[key] {
+						t.Errorf("while %s stops, key %d has moved from %s to %s", node.Name(), key, last[key], got)
+					}
+					last[key] = got
+				}
 			}
 			testkit.Must(t, (<-stopped).Err)
+			last = through(i + 1)
 			node.Restart()
 			for k := range 4 {
-				observe(i + 5*k)
+				allowed := home // a successor may keep a key until it learns of the restart
+				for key, successor := range successors {
+					allowed[key] = ownersOf(t, successor, key, 1)[0].Name
+				}
+				for key, got := range through(i + 5*k) {
+					if got != home[key] && got != allowed[key] {
+						t.Errorf("after %s has started, key %d is on %s, want %s", node.Name(), key, got, home[key])
+					}
+				}
 			}
 			c.WaitConverged()
-		}
-		if moves < 2*keys || moves > 2*keys+keys/5 {
-			t.Errorf("%d keys moved %d times, want about twice each", keys, moves)
+			if last != away || through(i+1) != home {
+				t.Errorf("the keys of %s have not moved away and back", node.Name())
+			}
 		}
 	})
 }
@@ -253,9 +269,13 @@ func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
 // owners returns the name of the owner of each key.
 func owners(t *testing.T, s *mpreg.Server) (names [keys]string) {
 	for key := range keys {
-		list, err := s.Owners(t.Context(), "where", strconv.Itoa(key), 1)
-		testkit.Must(t, err)
-		names[key] = list[0].Name
+		names[key] = ownersOf(t, s, key, 1)[0].Name
 	}
 	return names
+}
+
+func ownersOf(t *testing.T, s *mpreg.Server, key, n int) []mpreg.Provider {
+	list, err := s.Owners(t.Context(), "where", strconv.Itoa(key), n)
+	testkit.Must(t, err)
+	return list
 }
