@@ -297,7 +297,7 @@ func streamStub(ctx context.Context, c *Client, fn string, t reflect.Type, args 
 		for v, err := range c.Stream(ctx, fn, args...) {
 			result := reflect.New(item)
 			if err == nil {
-				err = decodeResult(v, result.Interface(), fn, fn)
+				err = c.decodeResult(v, result.Interface(), fn, fn)
 			}
 			if err != nil {
 				result.Elem().SetZero()

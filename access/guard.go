@@ -75,6 +75,9 @@ func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	audited := p.audit.first(call.Function) != ""
 	if !g.withinRate(c) {
 		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", call.Caller, c.Rate)
+		if c.Burst > 0 {
+			why += fmt.Sprintf(", or its burst of %d", c.Burst)
+		}
 		if audited {
 			return g.refusal(mpreg.ResourceExhausted, why)
 		}

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,13 +24,20 @@ func (r *tokenReader) explain(rejection error, token string) error {
 		return rejection
 	}
 	facts := []string{
-		fmt.Sprintf("iss is %s, want %q", quoteClaim(found["iss"]), r.settings.Issuer),
-		fmt.Sprintf("aud is %s, want %q", quoteAudience(found["aud"]), r.settings.Audience),
+		compareClaim("iss", quoteClaim(found["iss"]), r.settings.Issuer),
+		compareClaim("aud", quoteAudience(found["aud"]), r.settings.Audience),
 	}
 	if nbf, _ := found.GetNotBefore(); nbf != nil && time.Until(nbf.Time) > clockSkew {
 		facts = append(facts, "nbf is "+nbf.UTC().Format(time.RFC3339))
 	}
 	return fmt.Errorf("%w (%s)", rejection, strings.Join(facts, "; "))
+}
+
+func compareClaim(name, quoted, want string) string {
+	if quoted == strconv.Quote(want) {
+		return name + " is " + quoted
+	}
+	return fmt.Sprintf("%s is %s, want %q", name, quoted, want)
 }
 
 // unverifiedClaims returns the claims of token, for the log only. It reports whether token has the form of a JWT.

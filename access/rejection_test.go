@@ -10,8 +10,8 @@ import (
 
 func TestRejectionsAreExplained(t *testing.T) {
 	const (
-		rightIssuer   = `iss is "https://127.0.0.1:1", want "https://127.0.0.1:1"`
-		rightAudience = `aud is "mpreg", want "mpreg"`
+		rightIssuer   = `iss is "https://127.0.0.1:1"`
+		rightAudience = `aud is "mpreg"`
 		right         = rightIssuer + "; " + rightAudience
 	)
 	testCache(t, func(t *testing.T, c *cacheTest) {

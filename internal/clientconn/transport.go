@@ -13,8 +13,9 @@ type Transport interface {
 	// Exchange sends a request and returns its response, which may be stored in rt.Buffer. The
 	// values in it stay valid, unless the caller lets rt.Buffer reuse them.
 	Exchange(ctx context.Context, rt *RoundTrip) (*wire.Response, error)
-	Codec() codec.Codec // preferred for arguments
-	HasCodec() bool     // the application chose the codec
+	Codec() codec.Codec  // preferred for arguments
+	HasCodec() bool      // the application chose the codec
+	Report(*wire.Failed) // tells the node, if that is possible without waiting
 	Ready(ctx context.Context) error
 	Close() error
 }

@@ -40,6 +40,7 @@ type ServerOptions struct {
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
 	EntryPolicy    hook.Policy     // if not nil, it is used in place of AuthorizeEntry, with which it agrees
 	ListFilter     hook.ListFilter
+	Audit          hook.AuditLog // may be nil
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
 }

@@ -20,6 +20,7 @@ type RecentError struct {
 	Caller   string     `json:"caller,omitempty"`
 	TraceID  string     `json:"trace_id,omitempty"`
 
+	took               time.Duration
 	returned, attempts int64 // the caller's node and the provider can both count a failure
 }
 
@@ -55,6 +56,7 @@ func (e *RecentError) add(r *mpreg.RequestRecord) {
 	e.Count = max(e.returned, e.attempts)
 	if r.Error.Time.After(e.Time) {
 		e.Time, e.Caller, e.TraceID = r.Error.Time, r.Caller, r.TraceID
+		e.took = milliseconds(r.TookMS)
 	}
 }
 
@@ -75,5 +77,9 @@ func (e *RecentError) isUnroutable() bool {
 
 // isFault reports whether the error has a code that stands for trouble, and not for an answer.
 func (e *RecentError) isFault() bool {
-	return e.Code == mpreg.Internal || e.Code == mpreg.Unavailable || e.Code == mpreg.ResourceExhausted || e.isTimeout()
+	switch e.Code {
+	case mpreg.Internal, mpreg.Unavailable, mpreg.ResourceExhausted, mpreg.DeadlineExceeded, mpreg.InvalidRequest:
+		return true
+	}
+	return false
 }

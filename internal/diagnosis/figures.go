@@ -89,25 +89,35 @@ func (f *Figures) failedShare() float64 { return share(f.Failures, f.Runs) }
 func (f *Figures) failsOften() bool {
 	failed, all := max(f.Failures, f.ownErrors())*f.seconds, max(f.Runs, f.Calls())*f.seconds
 	allFail := failed > 1 && f.Succeeded == 0
-	mostlyFailed := 2*f.unsuccessfulEver > f.tookEver.Count()
+	mostlyFailed := f.unsuccessful().Ratio() > 0.5
 	return failed > ApplicationErrorShare*all+applicationErrorMargin || allFail || mostlyFailed
+}
+
+// runsFailOften is failsOften for one of many nodes or shards. It ignores the errors that a node has relayed to callers, and
+// compares with the rest of all, because some fail all of their few calls by chance.
+func (f *Figures) runsFailOften(all *Figures) bool {
+	runs := *f
+	runs.Errors = 0
+	current := health.Share{Part: f.Failures * f.seconds, Whole: f.Runs * f.seconds}
+	rest := all.unsuccessful().Minus(f.unsuccessful())
+	return runs.failsOften() && (current.Exceeds(rest) || f.unsuccessful().Exceeds(rest))
+}
+
+// unsuccessful returns the share of all runs so far that did not succeed.
+func (f *Figures) unsuccessful() health.Share {
+	return health.Share{Part: float64(f.unsuccessfulEver), Whole: float64(f.tookEver.Count())}
 }
 
 // usual returns the median of all calls, or 0 if most were unsuccessful: it may then be their timeout.
 func (f *Figures) usual() time.Duration {
-	if 2*f.unsuccessfulEver > f.tookEver.Count() {
+	if f.unsuccessful().Ratio() > 0.5 {
 		return 0
 	}
 	return f.tookEver.Median()
 }
 
 // share returns part as a fraction of whole, between 0 and 1.
-func share(part, whole float64) float64 {
-	if whole <= 0 {
-		return 0
-	}
-	return min(part/whole, 1)
-}
+func share(part, whole float64) float64 { return health.Share{Part: part, Whole: whole}.Ratio() }
 
 // An Entry is what a node reports of one registration, or of one of its shards.
 type Entry struct {

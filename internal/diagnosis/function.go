@@ -74,6 +74,7 @@ type function struct {
 	errors    []*RecentError      // newest first
 	described []mpreg.Description // if it was asked for
 	slowdowns []report
+	stall     string   // what a node says of a stalled stream
 	callers   []string // the functions that wait for it
 
 	byLocs map[string]*shard
@@ -124,7 +125,8 @@ func (f *function) affectedShards(test func(*Figures) bool) []*shard {
 // up any number of such names.
 func (f *function) isUnknown() bool {
 	lost := slices.ContainsFunc(f.shards, func(s *shard) bool { return s.loss.Cause != "" })
-	return len(f.providers) == 0 && len(f.onNode) == 0 && f.total.ownErrors()+f.total.TimedOut == 0 && !lost
+	unread := f.name == "" && f.total.Rejected > f.total.Unroutable // the requests were rejected before their functions were known
+	return len(f.providers) == 0 && len(f.onNode) == 0 && f.total.ownErrors()+f.total.TimedOut == 0 && !lost && !unread
 }
 
 // functionsOf aggregates a sample by function, sorted by name.
@@ -151,9 +153,13 @@ func functionsOf(s *Sample) []*function {
 		}
 	}
 	for _, r := range reportsOf(s) {
-		if r.Kind == health.Slow {
+		switch {
+		case !r.aboutFunction():
+		case r.Kind == health.Slow:
 			f := named(r.Function)
 			f.slowdowns = append(f.slowdowns, r)
+		case r.Cause != "":
+			named(r.Function).stall = r.Cause
 		}
 	}
 	for _, e := range s.RecentErrors() {

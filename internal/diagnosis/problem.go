@@ -115,7 +115,7 @@ func Diagnose(s *Sample) []*Problem {
 
 // problems applies the rules for functions. A rule that finds nothing returns nil.
 func (f *function) problems(s *Sample) []*Problem {
-	errors := append(f.noProvider(), f.unroutable(), f.failing(s), f.timedOut(), f.rejected())
+	errors := append(f.noProvider(s), f.unroutable(s), f.failing(s), f.timedOut(), f.rejected())
 	if cmp.Or(errors...) == nil {
 		errors = append(errors, f.earlierErrors(s))
 	}

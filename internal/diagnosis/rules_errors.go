@@ -5,35 +5,50 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/health"
 )
 
 // noProvider returns a problem for each cause for which shards have lost their last provider.
-func (f *function) noProvider() []*Problem {
+func (f *function) noProvider(s *Sample) []*Problem {
 	byCause := make(map[string][]*shard)
-	for _, s := range f.shards {
-		if s.loss.Cause != "" {
-			byCause[s.loss.Cause] = append(byCause[s.loss.Cause], s)
+	for _, shard := range f.shards {
+		if cause := shard.loss.Cause; cause != "" {
+			byCause[cause] = append(byCause[cause], shard)
 		}
 	}
 	var problems []*Problem
 	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
 		shards := byCause[cause]
 		all := sum(shards)
-		detail := lastProviders(shards)
+		detail := sentences(lastProviders(shards), f.afterRestart(s, shards[0].loss))
+		missed := f.latestUnroutable(s, shards)
 		if all.Errors > 0 {
 			detail = sentences(detail, rate(all.Errors)+" calls/s fail.", partialAnswers(all.Partial))
+		} else if missed != nil {
+			detail = sentences(detail, "A call failed "+age(s.Time.Sub(missed.Time))+" ago.")
 		}
 		p := f.problem(&finding{
 			kind: NoProvider, predicate: "has no provider", shards: shards, detail: detail,
-			critical: all.Errors > 0 || cause == died || cause == disconnected, // the other causes may be deliberate
+			critical: all.Errors > 0 || missed != nil || cause == died || cause == disconnected, // the other causes may be deliberate
 		})
 		p.Key = cause + ", " + p.Key
 		problems = append(problems, p)
 	}
 	return problems
+}
+
+// latestUnroutable returns the latest call that has missed some lost shards, or nil. Calls may be too rare for the rates.
+func (f *function) latestUnroutable(s *Sample, shards []*shard) *RecentError {
+	lost := newShardSet(shards)
+	for _, e := range f.errors {
+		if e.isUnroutable() && lost.matches(e.Locs) && s.Time.Sub(e.Time) < min(RecentFor, shards[0].loss.Age) {
+			return e
+		}
+	}
+	return nil
 }
 
 // lastProviders says what became of the providers of shards that were lost for the same cause.
@@ -56,6 +71,25 @@ func lastProviders(shards []*shard) string {
 	return text + "."
 }
 
+// afterRestart says what a node provides that has stopped, and is back without a shard. It may have a wrong loc or version.
+func (f *function) afterRestart(s *Sample, loss Loss) string {
+	isBack := func(n Node) bool { return n.Member.Name == loss.Node && n.Member.State == mpreg.MemberAlive }
+	if loss.Cause == unregistered || loss.Cause == disconnected || !slices.ContainsFunc(s.Nodes, isBack) {
+		return ""
+	}
+	var locs []string
+	for _, p := range f.providers {
+		if isBack(*p.node) {
+			locs = append(locs, p.Locs...)
+			locs = append(locs, p.node.Member.Resources...)
+		}
+	}
+	if len(locs) == 0 {
+		return loss.Node + " is back, but does not provide it."
+	}
+	return loss.Node + " is back, and provides it at " + abbreviate(locs) + "."
+}
+
 func (l Loss) describe() string {
 	node := cmp.Or(l.Node, "its node")
 	switch l.Cause {
@@ -75,7 +109,7 @@ func partialAnswers(perSecond float64) string {
 }
 
 // unroutable finds calls that reach no provider, although none is known to be lost.
-func (f *function) unroutable() *Problem {
+func (f *function) unroutable(s *Sample) *Problem {
 	shards := f.shardsWhere(func(s *shard) bool { return s.loss.Cause == "" && s.total.Unroutable > 0 })
 	if len(shards) == 0 {
 		return nil
@@ -86,7 +120,9 @@ func (f *function) unroutable() *Problem {
 		critical: len(f.providers) > 0 && errors >= CriticalErrorShare*f.total.Calls(),
 		detail:   rate(errors) + " calls/s find no provider.",
 	}
-	if f.total.Runs > 0 && f.provides(shards) { // the rates still cover the time before it returned
+	// The rates still cover the time before a provider returned. Errors go on if the owner of a key is silent.
+	goesOn := func(e *RecentError) bool { return e.Code == mpreg.Unavailable && s.Time.Sub(e.Time) < time.Second }
+	if f.total.Runs > 0 && f.provides(shards) && !slices.ContainsFunc(f.errors, goesOn) {
 		found.predicate, found.critical = "was unroutable", false
 		found.detail = fmt.Sprintf("It has a provider now. In the last %s, %s calls/s found none.", health.Duration(RateWindow), rate(errors))
 	}
@@ -100,15 +136,13 @@ func (f *function) failing(s *Sample) *Problem {
 	if all.ownErrors() == 0 && all.Failures <= 2*(all.TimedOut+all.Rejected) {
 		return nil
 	}
-	var worstNode, worstShard float64
-	for _, figures := range f.onNode {
-		worstNode = max(worstNode, figures.failedShare())
+	faults := filter(f.errors, func(e *RecentError) bool { return e.isFault() && s.Time.Sub(e.Time) < RecentFor })
+	worstNode, worstShard := f.worstShares(faults)
+	worst := max(worstNode, worstShard)
+	if len(faults) > 0 || all.failsOften() {
+		worst = max(worst, share(all.ownErrors(), all.Calls()))
 	}
-	for _, s := range f.shards {
-		worstShard = max(worstShard, s.total.failedShare())
-	}
-	worst := max(worstNode, worstShard, share(all.ownErrors(), all.Calls()))
-	if worst < ErrorShare || !f.hasFaults(s) && !f.failsOften() {
+	if worst < ErrorShare {
 		return nil
 	}
 	// Background errors elsewhere must not dilute the location.
@@ -126,15 +160,22 @@ func (f *function) failing(s *Sample) *Problem {
 	})
 }
 
-// hasFaults reports whether the function has recently had an error that it did not choose to return.
-func (f *function) hasFaults(s *Sample) bool {
-	return slices.ContainsFunc(f.errors, func(e *RecentError) bool { return e.isFault() && s.Time.Sub(e.Time) < RecentFor })
-}
-
-// failsOften is [Figures.failsOften] for the function, or any of its nodes or shards.
-func (f *function) failsOften() bool {
-	often := func(s *shard) bool { return s.total.failsOften() }
-	return f.total.failsOften() || len(f.nodesWhere((*Figures).failsOften)) > 0 || slices.ContainsFunc(f.shards, often)
+// worstShares returns the largest shares of failed runs on a node and at a shard, unless chance explains them. faults are
+// the recent errors that the function did not choose to return.
+func (f *function) worstShares(faults []*RecentError) (ofNode, ofShard float64) {
+	troubled := len(faults) > 0 || f.total.failsOften()
+	for n, x := range f.onNode {
+		hadFault := slices.ContainsFunc(faults, func(e *RecentError) bool { return e.Node == n.Member.Name })
+		if hadFault || troubled && x.Failures*x.seconds > 1 || x.runsFailOften(&f.total) {
+			ofNode = max(ofNode, x.failedShare())
+		}
+	}
+	for _, s := range f.shards {
+		if troubled || s.total.runsFailOften(&f.total) {
+			ofShard = max(ofShard, s.total.failedShare())
+		}
+	}
+	return ofNode, ofShard
 }
 
 func failedThere(worst float64, several bool) string {
@@ -165,7 +206,21 @@ func (f *function) timedOut() *Problem {
 		return nil
 	}
 	found.kind, found.predicate, found.quotes = TimedOut, "times out", (*RecentError).isTimeout
+	found.detail = sentences(found.detail, f.latestTimeout())
 	return f.problem(found)
+}
+
+// latestTimeout says how long a caller has waited, which tells a short timeout from a slow function.
+func (f *function) latestTimeout() string {
+	latest := slices.IndexFunc(f.errors, func(e *RecentError) bool { return e.isTimeout() && e.took > 0 })
+	if latest < 0 {
+		return ""
+	}
+	text := "The latest timed out after " + health.Duration(f.errors[latest].took)
+	if usual := f.total.usual(); usual > 0 {
+		text += ", and a call usually takes " + health.Duration(usual)
+	}
+	return text + "."
 }
 
 func (f *function) rejected() *Problem {

@@ -30,6 +30,13 @@ func TestErrors(t *testing.T) {
 			[]node{alive("a", fails(250, 0)), alive("b", fails(20, 0))},
 			[]string{"critical: pay fails on a. 25% of the calls there fail. Callers do not see these errors."},
 		},
+		"a few on one node, where all nodes have some": {
+			[]node{alive("a", fails(60, 60)), alive("b", activity{Name: "pay", Took: took(4, us12), Failed: 3})}, nil,
+		},
+		"the same, where the others have none": {
+			[]node{alive("a", fails(0, 0)), alive("b", activity{Name: "pay", Took: took(4, us12), Failed: 3})},
+			[]string{"critical: pay fails on b. 75% of the calls there fail. Callers do not see these errors."},
+		},
 		"one shard": {
 			[]node{alive("a", fails(0, 0, "s=1"), fails(120, 120, "s=2"))},
 			[]string{"warning: pay fails at s=2 on a. 12% of the calls there fail. Callers see 120 errors/s, 6% of all its calls."},
@@ -105,6 +112,14 @@ func TestLostProviders(t *testing.T) {
 				"warning: search has no provider at s=6. Last provider: unregistered on a 15 s ago, or its worker stopped.",
 			},
 		},
+		"rare calls": {
+			[]node{withErrors(alive("a", lost("s=1", "left", "b", 50000), lost("s=2", "unregistered", "a", 15000)),
+				failure("search", "a", mpreg.NotFound, "none", 30*time.Second, "s=1"), failure("search", "a", mpreg.NotFound, "none", 30*time.Second, "s=2"))},
+			[]string{
+				"critical: search has no provider at s=1. Last provider: b left 50 s ago. A call failed 30 s ago.",
+				"warning: search has no provider at s=2. Last provider: unregistered on a 15 s ago, or its worker stopped.",
+			},
+		},
 		"a dead node": {
 			[]node{alive("a", lost("s=1", "died", "b", 20000), lost("s=2", "died", "b", 20000)), gone("b", mpreg.MemberDead, 20*time.Second)},
 			[]string{
@@ -152,5 +167,29 @@ func TestEarlierErrors(t *testing.T) {
 			},
 			[]string{"recent: search had errors. The latest was 2 min ago at s=5. [no provider]"},
 		},
+	})
+}
+
+func TestCausesOfErrors(t *testing.T) {
+	impatient := ran("pay", 100, ms12)
+	impatient.Errors, impatient.TimedOut, impatient.Failed = 10, 10, 10
+	timeout := failure("pay", "a", mpreg.DeadlineExceeded, "call timed out", time.Second)
+	timeout.TookMS = 100
+	lost := activity{Name: "pay", Locs: []string{"eu"}, Lost: "left", LostNode: "b", LostMS: 5000}
+	check(t, map[string]scenario{
+		"a short timeout": {[]node{withErrors(alive("a", impatient), timeout)}, []string{
+			"warning: pay times out. 10 calls/s, 10% of all its calls. The latest timed out after 100 ms, and a call usually takes 12 ms. [call timed out]",
+		}},
+		"a key whose owner is silent": {
+			[]node{withErrors(alive("a", activity{Name: "pay", Took: took(30, us12), Errors: 5, Unroutable: 5}),
+				failure("pay", "b", mpreg.Unavailable, "b is unreachable", 0))},
+			[]string{"warning: pay is unroutable. 5.0 calls/s find no provider. [b is unreachable]"},
+		},
+		"a restart without the function": {[]node{alive("a", lost), alive("b")}, []string{
+			"warning: pay has no provider at eu. Last provider: b left 5.0 s ago. b is back, but does not provide it.",
+		}},
+		"a restart with a wrong loc": {[]node{alive("a", lost), alive("b", ran("pay", 1, ms12, "EU"))}, []string{
+			"warning: pay has no provider at eu. Last provider: b left 5.0 s ago. b is back, and provides it at EU.",
+		}},
 	})
 }

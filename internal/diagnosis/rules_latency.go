@@ -31,8 +31,9 @@ func (f *function) hung() *Problem {
 	if usual > 0 {
 		comparison = "A call usually takes " + health.Duration(usual) + "."
 	} else if f.total.unsuccessfulEver > 0 {
-		comparison = "Most earlier calls did not succeed."
+		comparison = "Most of its calls have not succeeded."
 	}
+	comparison = cmp.Or(f.stall, comparison)
 	return f.problem(&finding{
 		kind: LongRunning, predicate: "may be hung", shards: f.affectedShards(old), nodes: nodes,
 		detail: fmt.Sprintf("%s running there, the oldest for %s. %s", count(running, "call"), health.Duration(f.total.Oldest), comparison),
@@ -90,7 +91,7 @@ func (f *function) slowerThanBefore() *finding {
 	if len(reports) == 0 {
 		reports = f.slowdowns
 		found.predicate += " for callers"
-		found.detail = "It runs no slower at its providers, so look at the network to them."
+		found.detail = "It runs no slower at its providers, so look at the network to them, and at the CPU of these nodes."
 	}
 	found.detail = sentences(reports[0].Detail, found.detail)
 	slow := make(map[string]bool)
@@ -123,9 +124,9 @@ func (c *comparison) median(x *Figures) time.Duration {
 func (c *comparison) compare(all []*Figures) bool {
 	var medians []time.Duration
 	for _, x := range all {
-		healthy := x.failedShare() <= 0.5 && (!c.idle || x.usual() > 0) // errors are often fast
+		healthy := x.failedShare() <= 0.5 && x.unsuccessful().Ratio() < 0.5 // errors and canceled streams are often short
 		if median := c.median(x); median > 0 && healthy {
-			medians = append(medians, median)
+			medians = append(medians, max(median, x.usual())) // a few calls can be fast by chance
 		}
 	}
 	if len(medians) == 0 {

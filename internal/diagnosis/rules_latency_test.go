@@ -30,6 +30,12 @@ func TestSlow(t *testing.T) {
 		},
 		"twice as slow":    {[]node{alive("a", ran("f", 10, ms393)), alive("b", ran("f", 10, ms393+1))}, nil},
 		"a few slow calls": {[]node{alive("a", ran("f", 10, us12)), alive("b", ran("f", 2, ms393))}, nil},
+		"a call that was short by chance": {
+			[]node{with(alive("a", ran("f", 50, s2)), func(n *node) { n.Increase = []activity{ran("f", 1, ms98)} }), alive("b", ran("f", 10, s2))}, nil,
+		},
+		"a stream whose reader has stopped early": {
+			[]node{alive("a", activity{Name: "f", Took: took(1, ms98), Failed: 1, Canceled: 1}), alive("b", ran("f", 1, s2))}, nil,
+		},
 		"a few very slow calls": {
 			[]node{alive("a", ran("f", 10, us12)), alive("b", ran("f", 2, s2))},
 			[]string{"warning: f is slow on b. Median 1.6 s, against 12 µs on its other nodes."},
@@ -56,6 +62,6 @@ func TestHung(t *testing.T) {
 		"at the threshold":           {running(5000, took(5, ms12), 0), []string{title + "A call usually takes 12 ms."}},
 		"no earlier call":            {running(5000, nil, 0), []string{title + "None has finished yet."}},
 		"calls that always run long": {running(5000, took(5, s25), 0), nil},
-		"calls that always time out": {running(5000, took(5, s25), 5), []string{title + "Most earlier calls did not succeed."}},
+		"calls that always time out": {running(5000, took(5, s25), 5), []string{title + "Most of its calls have not succeeded."}},
 	})
 }

@@ -24,7 +24,9 @@ func reportsOf(s *Sample) (list []report) {
 }
 
 // aboutFunction reports whether the rules for functions cover r.
-func (r report) aboutFunction() bool { return r.Kind == health.Slow || r.Kind == health.Hung }
+func (r report) aboutFunction() bool {
+	return r.Function != "" && (r.Kind == health.Slow || r.Kind == health.Hung)
+}
 
 // fromProvider reports whether a function is slow where it runs, and not only for a node that forwards its calls.
 func (r report) fromProvider() bool { return r.Subject == r.Function }
@@ -42,8 +44,11 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 		p := &Problem{Key: key, Kind: Kind(first.Kind), Detail: first.Detail, Message: first.Cause, Function: first.Function}
 		if i := slices.IndexFunc(functions, func(f *function) bool { return f.name == p.Function }); i >= 0 && p.Function != "" {
 			f := functions[i]
-			if first.Kind == health.Refused && f.rejected() != nil { // that problem says more
+			if first.Kind != health.Down && f.rejected() != nil { // that problem says more, and cancels the rest of a fan-out
 				continue
+			}
+			if first.Kind == health.Refused {
+				p.Key = f.key(Rejected) // which it may become
 			}
 			p.Quotes = first.Kind == health.Down
 			if p.Quotes {

@@ -64,23 +64,26 @@ func (s *Sample) Complete() bool {
 // deathDelay is more than a cluster takes to notice that a node is gone. Its successor may join in that time.
 const deathDelay = time.Minute
 
-// Replaced reports whether a node is not alive because it has restarted, which gives it a new ID. A name need not
-// be unique, so a namesake that was there long before is no successor.
+// Replaced reports whether a node is not alive because it has restarted.
 func (s *Sample) Replaced(n *Node) bool {
-	old := &n.Member
-	if old.State == mpreg.MemberAlive {
-		return false
-	}
 	for i := range s.Nodes {
-		m := &s.Nodes[i].Member
-		if len(old.URLs) > 0 && slices.Equal(m.URLs, old.URLs) && (m.State == mpreg.MemberAlive || m.Since.After(old.Since)) {
-			return true
-		}
-		if m.Name == old.Name && m.Incarnation > old.Incarnation && old.Since.Sub(m.Since) < deathDelay {
+		if Succeeds(&s.Nodes[i].Member, &n.Member) {
 			return true
 		}
 	}
 	return false
+}
+
+// Succeeds reports whether m is old after a restart, which gives a node a new ID. A name need not be unique, so a namesake
+// that was there long before is no successor.
+func Succeeds(m, old *mpreg.Member) bool {
+	switch {
+	case old.State == mpreg.MemberAlive:
+		return false
+	case len(old.URLs) > 0 && slices.Equal(m.URLs, old.URLs) && (m.State == mpreg.MemberAlive || m.Since.After(old.Since)):
+		return true
+	}
+	return m.Name == old.Name && m.Incarnation > old.Incarnation && old.Since.Sub(m.Since) < deathDelay
 }
 
 // Key identifies a registration or a shard.

@@ -258,13 +258,27 @@ func (m *Machine) redialKnownSeed() {
 			known = append(known, s)
 		}
 	}
-	chance := 1 / float64(15*m.view.live) // about one dial per 15 s across the cluster
+	rate := 1 / float64(15*m.view.live) // about one dial per 15 s across the cluster
 	if len(m.links.sorted) == 0 {
-		chance = 0.1
+		rate = 0.1
 	}
-	if len(known) > 0 && m.rand.Float64() < chance {
+	if len(known) > 0 && m.knownSeeds.due(rate) {
 		m.dialSeed(known[m.rand.IntN(len(known))])
 	}
+}
+
+// A pacer spaces rare dials evenly. A random choice at each tick would have the same
+// average, but no longest wait. It starts at a random fraction, so that nodes take turns.
+type pacer float64
+
+// due reports whether to dial in this tick, given the number of dials per tick.
+func (p *pacer) due(rate float64) bool {
+	*p += pacer(rate)
+	if *p < 1 {
+		return false
+	}
+	*p--
+	return true
 }
 
 // dialProbability returns the probability per tick that a linked node dials one of d

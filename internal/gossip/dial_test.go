@@ -1,6 +1,7 @@
 package gossip_test
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -153,6 +154,35 @@ func TestUnusedLinks(t *testing.T) {
 		}
 		if len(l.out.Unused) != want {
 			t.Errorf("%s names %v", me, l.out.Unused)
+		}
+	}
+}
+
+func TestFormerAddressesAreDialedInTurn(t *testing.T) {
+	for seed := range uint64(20) {
+		l := newFixture("self", func(c *gossip.Config) { c.Rand = rand.New(rand.NewPCG(seed, 0)) })
+		l.m.SetTombstoneTTL(second)
+		l.addPeers("peer", "x", "y", "z")
+		for _, id := range []string{"x", "y", "z"} {
+			l.deliver("peer", tombstone(id, 1))
+			l.drop(id, gossip.Lost)
+		}
+		dialed := func(seconds int) map[string]bool {
+			names := map[string]bool{}
+			for range seconds {
+				l.advance(second)
+				for _, d := range l.out.Dials {
+					names[d.FormerName] = true
+				}
+				l.finishSeedDials(gossip.DialResult{})
+			}
+			return names
+		}
+		dialed(60) // until they are forgotten
+		for round := range 3 {
+			if diff := cmp.Diff(map[string]bool{"x": true, "y": true, "z": true}, dialed(3*80)); diff != "" {
+				t.Errorf("seed %d, round %d: %s", seed, round, diff)
+			}
 		}
 	}
 }

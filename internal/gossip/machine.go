@@ -20,13 +20,14 @@ type Machine struct {
 	maxMembers   int
 	tombstoneTTL time.Duration
 
-	now   time.Duration
-	view  view
-	self  *record
-	links links
-	seeds []*seed
-	lost  lostNodes
-	load  uint64
+	now        time.Duration
+	view       view
+	self       *record
+	links      links
+	seeds      []*seed
+	knownSeeds pacer // of their redials
+	lost       lostNodes
+	load       uint64
 
 	stalls stalls
 
@@ -84,6 +85,8 @@ func New(now time.Duration, cfg Config) *Machine {
 	m.self.meta = newMetadata(uint64(incarnation), incarnation, []string{cfg.Metadata})
 	m.changedAt = now - settleTime
 	m.tickAt = now + time.Duration(m.rand.Int64N(int64(tickInterval)))
+	m.knownSeeds = pacer(m.rand.Float64())
+	m.lost.pacer = pacer(m.rand.Float64())
 	return m
 }
 

@@ -43,6 +43,27 @@ func TestRoutesBeforeServing(t *testing.T) {
 	}
 }
 
+func TestMisdirectedCallsAreRefusals(t *testing.T) {
+	for _, tt := range []struct{ method, path, key, cause string }{
+		{"POST", "/api/call/f?token=secret", "", "no such endpoint: /api/call/f;"},
+		{"PUT", "/api/call/f", "", "no such endpoint"},
+		{"POST", "/f", "", "no such endpoint"},
+		{"GET", "/run", "", "method not allowed"}, // as after a redirect
+		{"GET", "/", "key", "a WebSocket handshake lacks"},
+		{"GET", "/", "", ""},
+		{"HEAD", "/favicon.ico", "", ""},
+	} {
+		h := newTestHandler()
+		r := httptest.NewRequestWithContext(t.Context(), tt.method, tt.path, nil)
+		r.Header.Set("Sec-WebSocket-Key", tt.key)
+		h.HTTP().ServeHTTP(httptest.NewRecorder(), r)
+		got := h.node.Refusals.Current()
+		if (len(got) == 0) != (tt.cause == "") || len(got) > 0 && !strings.HasPrefix(got[0].Cause, tt.cause) {
+			t.Errorf("%+v: got %+v", tt, got)
+		}
+	}
+}
+
 func TestNegotiate(t *testing.T) {
 	for accept, want := range map[string]acceptType{
 		"":                      "",

@@ -94,6 +94,9 @@ func (s *Sender) Codec() codec.Codec { return s.handler.engine.Caller(s.origin(n
 // HasCodec reports whether the node is configured with a codec.
 func (s *Sender) HasCodec() bool { return s.handler.engine.Caller(s.origin(nil), nil).HasCodec() }
 
+// Report counts a call that has failed in the caller.
+func (s *Sender) Report(call *wire.Failed) { s.handler.engine.Caller(s.origin(nil), nil).Report(call) }
+
 // Ready waits until the node accepts requests, or ctx is done.
 func (s *Sender) Ready(ctx context.Context) error {
 	return s.handler.engine.Caller(s.origin(nil), nil).Within(s.r.Context()).Ready(ctx)

@@ -160,7 +160,7 @@ func (c *httpCall) sendNow(data []byte) error {
 	if !canFlush(c.w) {
 		return nil
 	}
-	return http.NewResponseController(c.w).Flush()
+	return c.countTimeout(http.NewResponseController(c.w).Flush())
 }
 
 // canFlush reports whether w can be flushed. Trying it would send the header.

@@ -379,6 +379,27 @@ func TestDialerReadyOutlastsFailures(t *testing.T) {
 	})
 }
 
+func TestDialerTimeoutKeepsLastError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t, "ws://a")
+		n.set(n.down, "ws://a", true)
+		d := n.dialer("ws://a")
+		if _, err := d.Link(t.Context()); !errors.Is(err, errRefused) {
+			t.Fatalf("Link: %v", err)
+		}
+		n.set(n.hang, "ws://a", true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		ready := d.Ready(ctx)
+		_, linked := d.Link(ctx)
+		for _, err := range []error{ready, linked} {
+			if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errRefused) {
+				t.Errorf("got %v, want the timeout and the refusal", err)
+			}
+		}
+	})
+}
+
 func TestDialerLinkRespectsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a")

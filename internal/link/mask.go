@@ -3,6 +3,8 @@ package link
 import (
 	"crypto/subtle"
 	"encoding/binary"
+
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // mask masks or unmasks a payload with a key of 4 bytes. Repeating the key lets it use vector instructions.
@@ -12,13 +14,14 @@ func mask(payload, key []byte) {
 		unmask(payload, key)
 		return
 	}
-	var keys [repeated]byte
-	for n := copy(keys[:], key); n < len(keys); n *= 2 {
+	keys := bulk.Get(repeated)[:repeated] // an array would make most senders grow their stack
+	for n := copy(keys, key); n < len(keys); n *= 2 {
 		copy(keys[n:], keys[:n])
 	}
 	for len(payload) > 0 {
-		payload = payload[subtle.XORBytes(payload, payload, keys[:]):]
+		payload = payload[subtle.XORBytes(payload, payload, keys):]
 	}
+	bulk.Put(keys)
 }
 
 // unmask removes the mask of a payload. RFC 6455, section 5.3.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,6 +30,14 @@ func Async(l *slog.Logger) *slog.Logger {
 		l = slog.Default()
 	}
 	return slog.New(asyncHandler{l.Handler(), new(logQueue)})
+}
+
+// Failing reports whether the latest write of a logger from [Async] is blocked, or has failed.
+func Failing(l *slog.Logger) bool {
+	h, _ := l.Handler().(asyncHandler)
+	h.queue.mu.Lock()
+	defer h.queue.mu.Unlock()
+	return h.queue.stalled || h.queue.failed.Load()
 }
 
 // WithAttrs implements [slog.Handler].
@@ -61,6 +70,8 @@ func (h asyncHandler) Handle(ctx context.Context, r slog.Record) error {
 // writer forever, which must not block read loops or shutdown. The goroutine exists only while
 // lines are queued, and nothing waits for it, because it may never exit.
 type logQueue struct {
+	failed atomic.Bool // the latest write did
+
 	mu      sync.Mutex
 	lines   []logLine
 	writing bool // the goroutine is running
@@ -119,7 +130,7 @@ func (q *logQueue) write() {
 		q.lines, q.lost = q.lines[1:], 0
 		q.mu.Unlock()
 		written = line.written
-		line.write()
+		q.failed.Store(!line.write())
 		if lost > 0 {
 			line.record = slog.NewRecord(time.Now(), slog.LevelWarn, "log records dropped: log output is blocked", 0)
 			line.record.Add("lines", lost)
@@ -131,9 +142,9 @@ func (q *logQueue) write() {
 }
 
 // write passes the line to its handler, whose panic must not crash the process.
-func (l *logLine) write() {
+func (l *logLine) write() (ok bool) {
 	defer func() { _ = recover() }()
-	_ = l.handler.Handle(l.ctx, l.record) // there is nowhere to report the error
+	return l.handler.Handle(l.ctx, l.record) == nil
 }
 
 // isClosed reports whether c, on which nothing is ever sent, is closed.

@@ -24,7 +24,9 @@ func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason st
 	}
 	s.Counters.AddRejection(reason)
 	beforeCall := event.Request == "" && event.Function == ""
-	if (beforeCall || rpcerr.IsLoadLimit(limit) && event.Function != "") && s.Reached(Serving) { // a retry may hide the latter from Failures
+	malformed := event.Function == "" && !rpcerr.IsLoadLimit(limit) && e.Code != rpcerr.Unavailable
+	full := event.Function != "" && rpcerr.IsLoadLimit(limit) // a retry may hide that from Failures
+	if (beforeCall || malformed || full) && s.Reached(Serving) {
 		cause := e.Message
 		if event.Err != nil {
 			cause = event.Err.Error()
@@ -43,6 +45,11 @@ func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason st
 	}
 	event.Kind, event.Time, event.Node, event.Err = hook.RequestRefused, time.Now(), s.Name(), rpcerr.Export(e)
 	observers.Notify(ctx, &event)
+}
+
+// Refuse records that the caller at addr was turned away or cut off, where no rejection is counted.
+func (s *State) Refuse(addr, reason, cause string) {
+	s.Refusals.Add(observe.Refusal{Reason: reason, Cause: cause, Host: logging.HostOf(addr)})
 }
 
 // rejectionReason returns the reason for a rejection that no limit caused.

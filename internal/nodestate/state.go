@@ -34,7 +34,8 @@ type State struct {
 	Observers   observe.Observers
 	Counters    observe.Counters
 	Failures    observe.Failures
-	Forwarded   observe.Forwarded
+	Forwarded   observe.Timings // of successful calls to other nodes
+	Checks      observe.Timings // of authentication and authorization, which no function's time includes
 	Refusals    observe.Refusals
 
 	urls    atomic.Pointer[[]string] // best first; nil until the node listens

@@ -23,6 +23,8 @@ func (p *Peer) Large(f *link.Large) {
 		if r, ok := p.take(head.ID); ok {
 			r.large = f
 			r.complete()
+		} else {
+			p.reportIfLate(head)
 		}
 	case head.Kind == wire.KindCall, head.Kind == wire.KindRequest:
 		p.noteActivity()
@@ -75,7 +77,7 @@ func (p *Peer) beforeHello(head wire.FrameHeader) {
 func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
-		p.onResponse(head.ID, frame, owned)
+		p.onResponse(head, frame, owned)
 	case wire.KindCall, wire.KindRequest, wire.KindFetch:
 		p.owner.Request(head, frame, owned)
 	case wire.KindCancel:
@@ -107,6 +109,10 @@ func (p *Peer) dispatch(head wire.FrameHeader, body, frame []byte, owned bool) {
 			p.rejectMalformed(err)
 		} else {
 			p.owner.Others(urls)
+		}
+	case wire.KindFailed:
+		if call, err := wire.DecodeFailed(body); err == nil { // a report is not worth an error for the whole link
+			p.owner.Failed(call)
 		}
 	case wire.KindMove:
 		if m, err := wire.DecodeMove(body); err != nil {

@@ -45,8 +45,11 @@ func (s *session) withdrawResponse(kind link.Kind, key requestKey) {
 
 // Expired implements [link.Expirer].
 func (s *session) Expired(call link.Call, kind link.Kind) {
-	s.replaceResponse(s.replyKind(kind), requestKey{id: call.ID, u: call.Name}, rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedYes,
-		"deadline exceeded before the result was sent: the connection is congested or too slow"))
+	e := rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedYes,
+		"deadline exceeded before the result was sent: the connection is congested or too slow")
+	// The call has already counted as a success.
+	s.node.Refuse(s.link.RemoteAddr(), "congestion", e.Message)
+	s.replaceResponse(s.replyKind(kind), requestKey{id: call.ID, u: call.Name}, e)
 }
 
 func (s *session) replaceResponse(kind link.Kind, key requestKey, e *rpcerr.Error) {

@@ -10,48 +10,74 @@ import (
 
 const (
 	// Shares are averages over about this many calls.
-	recentCalls = 50
+	recentCalls = 100
 	pastCalls   = 5000
 
-	// excessShare is how many more of the recent calls must be canceled than of the earlier ones.
-	excessShare = 0.15
+	// The share of canceled calls must rise by excessShare, and by half of its earlier value.
+	excessShare = 0.05
 )
 
 // cancellations finds out whether callers give up on a function more often than they used to. A cancellation is no error, and
 // is the normal end of some streams. The zero value is ready.
 type cancellations struct {
-	calls, canceled int64   // so far
-	recent, past    float64 // shares
-	judged          time.Time
+	counted health.Share // the calls up to the latest batch
+	judged  time.Time
+	recent  float64
+
+	// The calls since the share began to rise are kept out of the past, until they prove to be chance.
+	past, rise health.Share
+	riseBegan  time.Time
 }
 
 func (c *cancellations) add(now time.Time, a *observe.Activity) {
-	total, canceled := health.Histogram(a.Took).Count(), a.Canceled+a.Late
-	if total < c.calls { // the function was registered again
+	total := health.Share{Part: float64(a.Canceled + a.Late), Whole: float64(health.Histogram(a.Took).Count())}
+	if total.Whole < c.counted.Whole { // the function was registered again
 		*c = cancellations{}
 	}
-	n := float64(total - c.calls)
-	if n < minBatch {
+	batch := total.Minus(c.counted)
+	if batch.Whole < minBatch {
 		return
 	}
-	share := float64(canceled-c.canceled) / n
-	c.recent += (share - c.recent) * n / min(float64(total), n+recentCalls)
-	if c.calls < minBaseline || share < c.past+excessShare {
-		c.past += (share - c.past) * n / min(float64(total), n+pastCalls)
-	} else {
-		c.past += (share - c.past) * min(float64(now.Sub(c.judged))/float64(memory), 1)
-	}
-	c.calls = total
-	c.canceled = canceled
+	c.counted = total
 	c.judged = now
+	c.recent += (batch.Ratio() - c.recent) * batch.Whole / min(total.Whole, batch.Whole+recentCalls)
+	if c.rise.Whole == 0 {
+		c.riseBegan = now
+	}
+	c.rise = c.rise.Plus(batch)
+	c.learn(now, max(c.recent, batch.Ratio()) < c.past.Ratio()+c.margin()/2)
+}
+
+// learn ends a rise that has subsided, is chance, or has become usual.
+func (c *cancellations) learn(now time.Time, subsided bool) {
+	switch {
+	case !c.hasRisen() && (subsided || c.rise.Whole >= c.past.Whole):
+		c.past = c.past.Plus(c.rise)
+	case now.Sub(c.riseBegan) >= memory:
+		c.past = c.rise
+	case !subsided:
+		return
+	}
+	c.rise = health.Share{}
+	if c.past.Whole > pastCalls {
+		c.past = health.Share{Part: c.past.Ratio() * pastCalls, Whole: pastCalls}
+	}
+}
+
+func (c *cancellations) margin() float64 { return excessShare + c.past.Ratio()/2 }
+
+func (c *cancellations) hasRisen() bool {
+	return c.rise.Ratio() >= c.past.Ratio()+c.margin() && c.rise.Exceeds(c.past)
 }
 
 func (c *cancellations) symptom(now time.Time, a *observe.Activity) (_ health.Symptom, found bool) {
-	if c.recent < c.past+excessShare || now.Sub(c.judged) >= verdictLife {
+	brief := c.judged.Sub(c.riseBegan) < grace // as when a caller restarts
+	if !c.hasRisen() || brief || now.Sub(c.judged) >= verdictLife {
 		return health.Symptom{}, false
 	}
 	return health.Symptom{
-		Kind: health.Canceled, Subject: a.Name, Function: a.Name, Locs: a.Locs, Summary: "Callers give up on " + a.Name,
-		Detail: fmt.Sprintf("They cancel or disconnect from %.0f%% of its calls, against %.0f%% before.", 100*c.recent, 100*c.past),
+		Kind: health.Canceled, Subject: a.Name, Function: a.Name, Locs: a.Locs, Summary: "Callers give up on " + a.Name, Since: c.riseBegan,
+		Detail: fmt.Sprintf("They, or a proxy, cancel or disconnect from %.0f%% of its calls, against %.0f%% before.",
+			100*c.rise.Ratio(), 100*c.past.Ratio()),
 	}, true
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine"
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/httpapi"
+	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/supervisor"
@@ -47,6 +49,9 @@ type Monitor struct {
 	mu              sync.Mutex
 	since           map[key]time.Time // of the latest findings
 	runs, forwarded baselines         // of the calls that ran here, and elsewhere
+	checks          baselines
+	auditDropped    int64
+	auditDroppedAt  time.Time // when that last grew
 }
 
 type key struct{ kind, subject, summary string }
@@ -90,7 +95,7 @@ func (m *Monitor) Symptoms() []health.Symptom {
 
 // sample returns the symptoms that depend on the node's history, and adds to that.
 func (m *Monitor) sample() []health.Symptom {
-	findings := slices.Concat(m.connections(), m.workers())
+	findings := slices.Concat(m.connections(), m.workers(), m.streams(), m.logs())
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -111,6 +116,10 @@ func (m *Monitor) sample() []health.Symptom {
 	for _, s := range m.forwarded.update(now, m.Node.Forwarded.Activity) {
 		s.Subject = "forwarding of " + s.Function
 		s.Summary = "Calls that are forwarded to " + s.Function + " are slower than before"
+		list = append(list, s)
+	}
+	for _, s := range m.checks.update(now, m.Node.Checks.Activity) {
+		s.Function = ""
 		list = append(list, s)
 	}
 	return list
@@ -148,6 +157,12 @@ func (m *Monitor) connections() (list []finding) {
 		f.expiry = maxMissingMembers
 		list = append(list, f)
 	}
+	if m.Cluster.HasNamesake() {
+		f := down("name that another node has", "Another node has the same name", "")
+		f.Detail = "Calls that name a node reach the newer one. Give each its own MPREG_NAME."
+		f.delay = 3 * grace // a replacement may start before the old process stops
+		list = append(list, f)
+	}
 	if m.Cluster.Stalling() {
 		f := down("process that keeps pausing", "The process keeps pausing", "")
 		f.Detail = "Look for CPU throttling, swapping or a bad network."
@@ -177,6 +192,41 @@ func (m *Monitor) workers() (list []finding) {
 		f.Detail = "Old processes keep serving, but one that exits restarts with the new code. The node's log has its output."
 		f.delay = 0
 		list = append(list, f)
+	}
+	return list
+}
+
+// streams finds stalled streams, which need no baseline of finished calls.
+func (m *Monitor) streams() (list []finding) {
+	pauses := m.Engine.StalledStreams()
+	for _, function := range slices.Sorted(maps.Keys(pauses)) {
+		list = append(list, finding{Symptom: health.Symptom{
+			Kind: health.Hung, Subject: "stream of " + function, Function: function, Summary: "A stream of " + function + " has stalled",
+			Cause: "A stream has had no item for " + health.Duration(pauses[function]) + ": its producer or its reader has stopped.",
+		}})
+	}
+	return list
+}
+
+// logs finds the logs that lose records, and so cannot say that themselves.
+func (m *Monitor) logs() (list []finding) {
+	if logging.Failing(m.Node.Log) {
+		f := down("log", "The log cannot be written", "Its output is blocked or fails.")
+		f.expiry = memory // a quiet node may not try again
+		list = append(list, f)
+	}
+	audit := m.Node.Options.Audit
+	if audit == nil {
+		return list
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if dropped := audit.Dropped(); dropped > m.auditDropped {
+		m.auditDropped = dropped
+		m.auditDroppedAt = time.Now()
+	}
+	if time.Since(m.auditDroppedAt) < verdictLife {
+		list = append(list, down("audit log", "Audit records are dropped", "Their output is blocked or fails, or a caller is refused too often."))
 	}
 	return list
 }

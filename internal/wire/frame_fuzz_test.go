@@ -135,6 +135,12 @@ func FuzzMove(f *testing.F) {
 		func(f *wire.Frame, _ wire.FrameHeader, m *wire.Move) error { f.Move(m); return nil })
 }
 
+func FuzzFailed(f *testing.F) {
+	fuzzFrames(f, "frame_failed.json",
+		func(_ wire.FrameHeader, body []byte) (*wire.Failed, error) { return wire.DecodeFailed(body) },
+		func(f *wire.Frame, _ wire.FrameHeader, call *wire.Failed) error { f.Failed(call); return nil })
+}
+
 // FuzzStreamFrames covers the frames of streams in both directions. They are too simple for a target each.
 func FuzzStreamFrames(f *testing.F) {
 	seedFrames(f, "frame_item.json")

@@ -76,7 +76,7 @@ func TestProtocolFrames(t *testing.T) {
 	known := map[string]string{}
 	for _, file := range []string{
 		"frame_head.json", "frame_request.json", "frame_response.json", "frame_hello.json", "frame_goaway.json", "frame_others.json",
-		"frame_move.json", "frame_gossip.json",
+		"frame_move.json", "frame_failed.json", "frame_gossip.json",
 		"frame_item.json", "frame_credit.json", "frame_renew.json", "frame_release.json", "frame_event.json", "frame_input.json",
 	} {
 		for _, v := range vectors[frameVector](t, file) {

@@ -204,7 +204,7 @@ function summary(snapshot, scope) {
     figure("Calls/s", measured ? rate(figures.calls) : "–"),
     errors(node === undefined ? "Errors/s" : "Failed/s", figures.errors),
     node === undefined && errorKinds.map(({ title, field, help }) => errors(`${title}/s`, figures[field], help)),
-    figure("Running", whole(figures.running), { note: figures.running > 0 && `oldest ${time(figures.oldestMS)}` }),
+    figure("Running", whole(figures.running), { note: figures.oldestMS > 0 && `oldest ${time(figures.oldestMS)}` }),
     node !== undefined && [
       figure("CPU", monitor?.cpu === undefined ? "–" : percent(monitor.cpu), { note: cpus !== undefined && `of ${whole(100 * cpus)}%` }),
       figure("Memory", memory === undefined ? "–" : bytes(memory)),

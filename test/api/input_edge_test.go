@@ -72,6 +72,16 @@ func TestErrorOfUnsentNestedCall(t *testing.T) {
 	})
 }
 
+func TestErrorOfUndecodableNestedResult(t *testing.T) {
+	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
+		register(func(ctx context.Context) (int, error) {
+			return mpreg.Call[int](ctx, mpreg.FromContext(ctx), "echo", "text")
+		})
+		_, err := c.Call(t.Context(), "f")
+		wantErrorText(t, err, "cannot decode result into int")
+	})
+}
+
 func TestInputAmongOtherParameters(t *testing.T) {
 	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
 		register(func(in iter.Seq2[int, error], more ...mpreg.Value) (int, error) {

@@ -129,3 +129,22 @@ func rejectionsAreCounted(c *cell) {
 	got := c.errorCounts("record")
 	c.wantJSON(got, errorCounts{All: c.entry.Status().Refused["in_flight"], Rejected: got.All})
 }
+
+func errorsInCallerAreCounted(c *cell) {
+	c.ownCluster(mpreg.Config{}) // the reports of other scenarios may still be in transit
+	client := c.goClient()
+	c.wantErrors("identity", errorCounts{All: 3, Rejected: 1}, func() {
+		_, err := mpreg.Call[int](c.ctx, client, "identity", "text")
+		c.wantError(response{Err: failureOf(err)}, mpreg.InvalidArgument, yes)
+
+		r := mpreg.NewRequest()
+		command := r.Add("identity", "text")
+		results, err := client.Do(c.ctx, r)
+		testkit.Must(c, err)
+		_, err = mpreg.Get[int](results, command)
+		c.wantError(response{Err: failureOf(err)}, mpreg.InvalidArgument, yes)
+
+		_, err = client.Call(c.ctx, "identity", make(chan int))
+		c.wantMistake(err, "chan")
+	})
+}

@@ -158,6 +158,7 @@ var scenarios = []scenario{
 	{"oncall/errors", errorsAreCounted, "The cluster counts each error once, by kind, and keeps its message."},
 	{"oncall/hung-calls", hungCallsAreCounted, "Running calls are listed, and a timeout counts while the function still runs."},
 	{"oncall/rejections", rejectionsAreCounted, "A rejected request counts as an error of its function."},
+	{"oncall/in-caller", errorsInCallerAreCounted, "So do arguments that the caller cannot encode, and results that it cannot decode."},
 	{"oncall/signatures", signaturesDisagree, "`mpreg.describe` lists each version of a function with its nodes, and calls reach the one that fits."},
 }
 
@@ -285,7 +286,7 @@ var exclusions = []exclusion{
 		"The caller writes only definite lengths.",
 	},
 	{
-		[]string{"values/misplaced-option", "graph/misspelled-put"},
+		[]string{"values/misplaced-option", "graph/misspelled-put", "oncall/in-caller"},
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only a Go program can make the mistake.",
 	},
 	{
@@ -297,7 +298,7 @@ var exclusions = []exclusion{
 	},
 	{
 		[]string{
-			"values/*", "oncall/signatures", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
+			"values/*", "oncall/signatures", "oncall/in-caller", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
 			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",

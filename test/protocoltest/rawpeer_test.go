@@ -74,11 +74,11 @@ func (p *rawPeer) hello() *wire.Hello {
 	return h
 }
 
-// next reads a frame that is neither gossip nor OTHERS: nodes send those whenever they know more.
+// next reads a frame other than gossip, OTHERS and FAILED, which are sent unasked.
 func (p *rawPeer) next() (wire.FrameHeader, []byte, error) {
 	for {
 		h, body, err := p.any()
-		ignored := h.Kind == wire.KindGossip || h.Kind == wire.KindOthers || h.Kind == wire.KindCredit && p.ignoresCredit
+		ignored := h.Kind == wire.KindGossip || h.Kind == wire.KindOthers || h.Kind == wire.KindFailed || h.Kind == wire.KindCredit && p.ignoresCredit
 		if err != nil || !ignored {
 			return h, body, err
 		}

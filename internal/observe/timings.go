@@ -14,15 +14,14 @@ const (
 	fastSample = 8
 )
 
-// Forwarded counts the calls that a node has sent to others, by how long their responses took. The zero value is ready, and safe
-// for concurrent use.
-type Forwarded struct {
+// Timings counts the calls that a node waits for, by how long they took. The zero value is ready, and safe for concurrent use.
+type Timings struct {
 	byFunction sync.Map // of *Runs, whose shards are the first locs of the calls
 	functions  atomic.Int32
 }
 
-// Add counts a call that has succeeded.
-func (f *Forwarded) Add(function string, locs []string, d time.Duration) {
+// Add counts a call.
+func (t *Timings) Add(function string, locs []string, d time.Duration) {
 	weight := 1
 	if d < fastCall {
 		if rand.Uint32()%fastSample != 0 {
@@ -30,13 +29,13 @@ func (f *Forwarded) Add(function string, locs []string, d time.Duration) {
 		}
 		weight = fastSample
 	}
-	found, ok := f.byFunction.Load(function)
+	found, ok := t.byFunction.Load(function)
 	if !ok {
-		if f.functions.Load() >= maxFunctions {
+		if t.functions.Load() >= maxFunctions {
 			return
 		}
-		f.functions.Add(1)
-		found, _ = f.byFunction.LoadOrStore(strings.Clone(function), new(Runs))
+		t.functions.Add(1)
+		found, _ = t.byFunction.LoadOrStore(strings.Clone(function), new(Runs))
 	}
 	runs, _ := found.(*Runs)
 	h := runs.Of(ShardOf(nil, locs, false))
@@ -46,9 +45,9 @@ func (f *Forwarded) Add(function string, locs []string, d time.Duration) {
 }
 
 // Activity returns the histograms.
-func (f *Forwarded) Activity() []Activity {
+func (t *Timings) Activity() []Activity {
 	var report Report
-	for key, value := range f.byFunction.Range {
+	for key, value := range t.byFunction.Range {
 		function, _ := key.(string)
 		runs, _ := value.(*Runs)
 		runs.AddTo(&report, function, nil)

@@ -1,0 +1,204 @@
+package clustertest_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"iter"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/diagnosis/survey"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// These tests cover trouble that arises around a function, and so is missing from its own figures.
+
+func onAllNodes(opts ...mpreg.ServerOption) mpregtest.Option {
+	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return opts })
+}
+
+func TestFullNodesCanBeMonitored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.MaxInFlight = 2 }))
+		c.Node(1).Server().MustRegister("ticks", ticks)
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		for range 2 {
+			subscribe(t, client, 1e6, time.Second)
+		}
+		synctest.Wait()
+		s := survey.Survey{Client: client, Timeout: time.Second}
+		for range 40 { // which would use up slots that leak
+			sample, err := s.Sample(t.Context())
+			if err != nil || !sample.Nodes[0].Detailed() || !sample.Nodes[1].Detailed() {
+				t.Fatalf("got %+v, %v; want the figures of both nodes", sample, err)
+			}
+		}
+		wantProblems(t, c.Node(0), "The number of requests (MPREG_MAX_IN_FLIGHT) is near its limit on node-0, node-1")
+		if _, err := client.Call(t.Context(), "echo", 1); err == nil {
+			t.Error("a full node has admitted another kind of call")
+		}
+	})
+}
+
+func TestSlowChecksAreProblems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		c := mpregtest.NewCluster(t, 2, onAllNodes(
+			mpreg.WithToken("node"),
+			mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+				testkit.Pass(time.Duration(delay.Load()))
+				return mpreg.Identity{Name: c.Token, Node: c.Token == "node"}, nil
+			}),
+			mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error {
+				testkit.Pass(time.Duration(delay.Load()))
+				return nil
+			})))
+		c.Node(1).Server().MustRegister("f", func() {})
+		c.WaitConverged()
+		delay.Store(int64(10 * time.Millisecond))
+		keepCalling(t, 300*time.Millisecond, func(ctx context.Context) {
+			client := mpreg.NewClient(c.Node(0).URL(), mpreg.WithDialer(c.Dial), mpreg.WithToken("app"))
+			_, _ = client.Call(ctx, "f")
+			_ = client.Close()
+		})
+		testkit.Pass(15 * time.Second)
+		wantProblems(t, c.Node(0))
+		delay.Store(int64(200 * time.Millisecond))
+		testkit.Pass(15 * time.Second)
+		wantProblems(t, c.Node(0), "Authentication is slower than before on node-0", "Authorization is slower than before on node-0")
+	})
+}
+
+func TestCallsThatOutliveTheirCredentialsAreErrors(t *testing.T) {
+	for provider := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 2, onAllNodes(
+				mpreg.WithToken("node"),
+				mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+					if c.Token == "node" {
+						return mpreg.Identity{Name: "node", Node: true}, nil
+					}
+					return mpreg.Identity{Name: "app", Expires: time.Now().Add(time.Minute)}, nil
+				})))
+			c.Node(provider).Server().MustRegister("ticks", ticks)
+			c.WaitConverged()
+			subscribe(t, c.Node(0).Client(mpreg.WithToken("app")), 1e6, 7*time.Second)
+			testkit.Pass(3 * time.Minute)
+			s := survey.Survey{Client: c.Node(0).Server().Client(), Timeout: time.Second}
+			sample, err := s.Sample(t.Context())
+			testkit.Must(t, err)
+			if got := sample.RecentErrors(); len(got) != 1 || got[0].Code != mpreg.Unauthenticated || got[0].Count != 1 {
+				t.Errorf("provider %d: got the errors %+v, want the expiry", provider, got)
+			}
+		})
+	}
+}
+
+// unreadConn reads nothing after its first bytes, until done is closed.
+type unreadConn struct {
+	net.Conn
+	read int
+	done <-chan struct{}
+}
+
+func (c *unreadConn) Read(p []byte) (int, error) {
+	if c.read > 8<<10 {
+		<-c.done
+	}
+	n, err := c.Conn.Read(p)
+	c.read += n
+	return n, err
+}
+
+func TestCallersThatStopReadingAreAProblem(t *testing.T) {
+	post := func(function, accept string) func(*testing.T, *mpregtest.Cluster) {
+		return func(t *testing.T, c *mpregtest.Cluster) {
+			conn, err := c.Dial(t.Context(), "tcp", "node-0:80")
+			testkit.Must(t, err)
+			t.Cleanup(func() { _ = conn.Close() })
+			_, err = fmt.Fprintf(conn, "POST /call/%s HTTP/1.1\r\nHost: node-0\r\nAccept: %s\r\nContent-Length: 2\r\n\r\n[]", function, accept)
+			testkit.Must(t, err)
+		}
+	}
+	for name, call := range map[string]func(*testing.T, *mpregtest.Cluster){
+		"HTTP":        post("large", "application/json"),
+		"HTTP stream": post("endless", "application/x-ndjson"),
+		"websocket": func(t *testing.T, c *mpregtest.Cluster) {
+			client := c.Node(0).Client(mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := c.Dial(ctx, network, addr)
+				return &unreadConn{Conn: conn, done: t.Context().Done()}, err
+			}))
+			go func() { _, _ = client.Call(t.Context(), "large") }()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := mpregtest.NewCluster(t, 1, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.WriteTimeout = time.Second }))
+				n := c.Node(0)
+				n.Server().MustRegister("large", func() string { return strings.Repeat("x", 2<<20) })
+				n.Server().MustRegister("endless", func() iter.Seq2[string, error] {
+					return func(yield func(string, error) bool) {
+						for yield(strings.Repeat("x", 1000), nil) {
+						}
+					}
+				})
+				for range 5 {
+					call(t, c)
+					testkit.Pass(2 * time.Second)
+				}
+				if got := problemsAt(t, n); !slices.Contains(got, "Callers are refused (congestion) on node-0") {
+					t.Errorf("got the problems %q", got)
+				}
+			})
+		})
+	}
+}
+
+type fullDisk struct{ full atomic.Bool }
+
+func (d *fullDisk) Write(p []byte) (int, error) {
+	if d.full.Load() {
+		return 0, io.ErrShortWrite
+	}
+	return len(p), nil
+}
+
+func TestLostLogRecordsAreProblems(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "access.toml")
+	rules := fmt.Sprintf("audit = ['echo']\n"+`caller = [{name = "app", token = "sha256:%x", call = ["echo"]}]`, sha256.Sum256([]byte("app")))
+	testkit.Must(t, os.WriteFile(name, []byte(rules), 0o600))
+	synctest.Test(t, func(t *testing.T) {
+		file, err := access.Open(name)
+		testkit.Must(t, err)
+		disk := new(fullDisk)
+		log := slog.New(slog.NewTextHandler(disk, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		c := mpregtest.NewCluster(t, 1, onAllNodes(append(file.Options(log), mpreg.WithLogger(log))...))
+		n := c.Node(0)
+		logBoth := func() {
+			_, err := n.Client(mpreg.WithToken("app")).Call(t.Context(), "echo", 1)
+			testkit.Must(t, err)
+		}
+		disk.full.Store(true)
+		logBoth()
+		testkit.Pass(30 * time.Second)
+		wantProblems(t, n, "Audit records are dropped on node-0", "The log cannot be written on node-0")
+		disk.full.Store(false)
+		logBoth()
+		testkit.Pass(2 * time.Minute)
+		wantProblems(t, n)
+	})
+}
