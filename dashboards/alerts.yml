@@ -69,7 +69,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Nodes of {{ $labels.job }} disagree about the member list
-          description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
+          description: Some nodes cannot reach each other, or one has no seeds. Compare "mpreg peers" on two of them.
 
       # Only peers can tell a crash from a restart. For a node without any, this counts the IDs that it has had.
       - alert: MpregNodeCrashLoop
@@ -103,8 +103,16 @@ groups:
           summary: "Calls to {{ $labels.instance }} are {{ $labels.kind }}: {{ $labels.subject }}"
           description: Callers fail to connect or to authenticate, or give up more often than before. "mpreg top" shows the details.
 
+      # A restarted node has no past, so the second half finds a slowdown that came with a deployment.
       - alert: MpregSlowerThanBefore
-        expr: max by (job, instance, subject) (mpreg_symptoms{kind=~"slow|hung"})
+        expr: |
+          max by (job, instance, subject) (
+            mpreg_symptoms{kind=~"slow|hung"} or label_replace(
+              mpreg:call_duration_seconds:median5m
+                >= on (job, function) group_left 0.05 + 4 * max by (job, function) (max_over_time(mpreg:call_duration_seconds:median5m[1h] offset 30m))
+                and sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) * 300 >= 10,
+              "subject", "$1", "function", "(.*)")
+          )
         for: 3m
         labels: {severity: warning}
         annotations:
@@ -144,22 +152,27 @@ groups:
           sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])) > 0
             unless sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!~"ok|canceled"}[2m])) > 0
 
+      # What callers get can differ from the outcomes of calls: a request may be rejected before it has a call, and a result
+      # may exceed its caller's size limit.
+      - record: mpreg:call_errors:ratio2m
+        expr: |
+          clamp_max(sum by (job, function, kind) (rate(mpreg_call_errors_total[2m])) / on (job, function) group_left () (
+            sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!="canceled"}[2m]))
+              or sum by (job, function) (rate(mpreg_call_errors_total[2m]))
+          ), 1) and sum by (job, function, kind) (increase(mpreg_call_errors_total[5m])) >= 10
+            unless on (job, function, kind) mpreg_call_errors_total{function="unknown", kind="unroutable"}
+
       # A few errors that a function returns are normal, so those have a higher threshold.
       - alert: MpregCallsFail
         expr: |
           (
-            sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded"}[5m]))
-              / sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded"}[5m])) >= 0.01
+            sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome=~"internal|unavailable|resource_exhausted|deadline_exceeded|invalid_request"})
+              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 0.01
             or sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
-              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1 < 0.25
+              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1
               and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"}) * 300 >= 10
           ) unless mpreg:calls_recovered:rate2m
-          # Callers can get errors although the function succeeded, as when its results exceed their size limit.
-          or sum by (job, function) (rate(mpreg_call_errors_total{kind!="unroutable"}[2m]))
-            / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1
-            and sum by (job, function) (increase(mpreg_call_errors_total{kind!="unroutable"}[5m])) >= 10
-            unless sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"})
-              / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) > 0.1
+            or max by (job, function) (mpreg:call_errors:ratio2m > 0.1 or mpreg:call_errors:ratio2m{kind!="failed"} >= 0.01)
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -173,6 +186,7 @@ groups:
             / sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 0.25
             and sum by (job, function) (mpreg:calls:rate5m{role=~"local|forwarded"}) * 300 >= 10
             unless mpreg:calls_recovered:rate2m
+            or max by (job, function) (mpreg:call_errors:ratio2m{function!="unknown", kind!="unroutable"}) >= 0.25
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -182,7 +196,7 @@ groups:
       # The load balancer may send such a node few calls, so its failures vanish in the cluster's total.
       - alert: MpregFunctionFailsOnOneNode
         expr: |
-          sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome!~"ok|not_found"})
+          sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome!~"ok|not_found|invalid_request"})
             / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) >= 0.25
             > on (job, function) group_left 4 * (1 - max by (job, function) (
               sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome="ok"})

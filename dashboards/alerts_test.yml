@@ -40,7 +40,7 @@ tests:
           - exp_labels: {severity: critical, job: mpreg}
             exp_annotations:
               summary: Nodes of mpreg disagree about the member list
-              description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
+              description: Some nodes cannot reach each other, or one has no seeds. Compare "mpreg peers" on two of them.
 
   - name: one call in ten of one function fails
     interval: 30s
@@ -74,6 +74,24 @@ tests:
               summary: 30% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
       - {eval_time: 23m, alertname: MpregCallsFail}
+
+  - name: one caller is locked out of a function, and another function denies some calls itself
+    interval: 30s
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+95x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="permission_denied"}', values: 0+5x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="rejected"}', values: 0+5x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="ok"}', values: 0+95x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="permission_denied"}', values: 0+5x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="failed"}', values: 0+5x60}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: MpregCallsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: mpreg, function: f}
+            exp_annotations:
+              summary: 5% of the calls to f fail
+              description: The dashboard's row "Which function, which node" shows where.
 
   - name: a function that takes ten times as long on one node, and one that is slow everywhere
     interval: 30s
@@ -597,7 +615,7 @@ tests:
           - exp_labels: {severity: critical, job: mpreg}
             exp_annotations:
               summary: 'Nodes of mpreg disagree about the member list'
-              description: Some nodes cannot reach each other. Compare "mpreg peers" on two of them.
+              description: Some nodes cannot reach each other, or one has no seeds. Compare "mpreg peers" on two of them.
 
   - name: models of two sizes, a few errors of the application, and a repaired crash loop
     interval: 30s
@@ -614,3 +632,36 @@ tests:
       - {series: 'mpreg_worker_crashes_total{job="mpreg", instance="a", command="w.py", slot="0"}', values: 0x19 5x20}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 15m, exp_samples: []}
+
+  - name: errors that hover around the critical share, and requests that are all rejected before their call
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+75x16}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="failed"}', values: 0 30 50 75 105 125 150 180 200 225 255 275 300 330 350 375}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="rejected"}', values: 0+60x16}
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 15m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="MpregCallsFail", alertstate="firing", job="mpreg", function="f", severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="MpregCallsFail", alertstate="firing", job="mpreg", function="g", severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="MpregFunctionFails", alertstate="firing", job="mpreg", function="g", severity="critical"}', value: 1}
+
+  - name: a new node on which f is slower than on its predecessor, and g is as slow as it was
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="old", function="f", role="local", le="0.01"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="old", function="f", role="local", le="+Inf"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="new", function="f", role="local", le="1"}', values: _x40 0+100x20}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="new", function="f", role="local", le="+Inf"}', values: _x40 0+100x20}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="old", function="g", role="local", le="1"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="old", function="g", role="local", le="+Inf"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="new", function="g", role="local", le="1"}', values: _x40 0+100x20}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="new", function="g", role="local", le="+Inf"}', values: _x40 0+100x20}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="new", function="f", role="local", outcome="ok"}', values: _x40 0+100x20}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="new", function="g", role="local", outcome="ok"}', values: _x40 0+100x20}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 55m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="MpregSlowerThanBefore", alertstate="firing", job="mpreg", instance="new", subject="f", severity="warning"}', value: 1}
