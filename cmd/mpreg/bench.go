@@ -92,7 +92,7 @@ func (c *benchCommand) load(ctx context.Context, call func(context.Context) erro
 	callers.Wait()
 	elapsed := time.Since(start)
 	if c.Rate > 0 { // the last call has its interval too
-		elapsed = max(elapsed, seconds(float64(result.Calls)/c.Rate))
+		elapsed = max(elapsed, screen.Seconds(float64(result.Calls)/c.Rate))
 	}
 	result.close(elapsed)
 	return result
@@ -104,7 +104,7 @@ func (c *benchCommand) turn(ctx context.Context, start time.Time, n int64) (sinc
 	now := time.Since(start)
 	due := now
 	if c.Rate > 0 {
-		due = seconds(float64(n) / c.Rate)
+		due = screen.Seconds(float64(n) / c.Rate)
 	}
 	switch {
 	case ctx.Err() != nil, c.Count > 0 && n >= int64(c.Count), c.For > 0 && max(now, due) >= time.Duration(c.For):
@@ -149,7 +149,7 @@ func (r *benchResult) note(took time.Duration, err error) {
 	r.Calls++
 	if err == nil {
 		r.took.note(took)
-		r.Max = max(r.Max, milliseconds(took))
+		r.Max = max(r.Max, screen.Milliseconds(took))
 		return
 	}
 	r.Failed++
@@ -166,17 +166,15 @@ func (r *benchResult) note(took time.Duration, err error) {
 func (r *benchResult) close(elapsed time.Duration) {
 	r.Seconds = max(elapsed, 1).Seconds()
 	r.Rate = float64(r.Calls-r.Failed) / r.Seconds
-	quantile := func(share float64) float64 { return min(milliseconds(r.took.quantile(share)), r.Max) }
+	quantile := func(share float64) float64 { return min(screen.Milliseconds(r.took.quantile(share)), r.Max) }
 	r.P50, r.P90, r.P99 = quantile(0.5), quantile(0.9), quantile(0.99)
 	r.Histogram = r.took.buckets(12)
 }
 
-func briefMS(ms float64) string { return screen.Brief(seconds(ms / 1e3)) }
-
 // mergeByLabel merges adjacent buckets whose bounds round to the same text.
 func mergeByLabel(buckets []bucket) (merged []bucket) {
 	for _, b := range buckets {
-		if last := len(merged) - 1; last >= 0 && briefMS(merged[last].Below) == briefMS(b.Below) {
+		if last := len(merged) - 1; last >= 0 && screen.BriefMS(merged[last].Below) == screen.BriefMS(b.Below) {
 			b.Calls += merged[last].Calls
 			merged = merged[:last]
 		}
@@ -190,16 +188,16 @@ func (r *benchResult) picture() []screen.Row {
 		return screen.Row{screen.Plain.Of(fmt.Sprintf(format, args...))}
 	}
 	picture := []screen.Row{line("%s to %s in %s, concurrency %d: %s successful calls/s, %d failed",
-		callCount(r.Calls), r.Function, screen.Brief(seconds(r.Seconds)), r.Callers, screen.Amount(r.Rate), r.Failed)}
+		callCount(r.Calls), r.Function, screen.Brief(screen.Seconds(r.Seconds)), r.Callers, screen.Amount(r.Rate), r.Failed)}
 	if len(r.Histogram) > 0 {
 		buckets := mergeByLabel(r.Histogram)
 		most := slices.MaxFunc(buckets, func(a, b bucket) int { return cmp.Compare(a.Calls, b.Calls) }).Calls
 		bars := []screen.Row{screen.Titles("BELOW", "CALLS", "")}
 		for _, b := range buckets {
 			length := int((50*b.Calls + most - 1) / most) // a single call shows
-			bars = append(bars, screen.Row{screen.Plain.Of(briefMS(b.Below)), screen.Plain.Of(strconv.FormatInt(b.Calls, 10)), screen.Plain.Of(strings.Repeat("▆", length))})
+			bars = append(bars, screen.Row{screen.Plain.Of(screen.BriefMS(b.Below)), screen.Plain.Of(strconv.FormatInt(b.Calls, 10)), screen.Plain.Of(strings.Repeat("▆", length))})
 		}
-		picture = append(picture, line("p50 %s  p90 %s  p99 %s  max %s", briefMS(r.P50), briefMS(r.P90), briefMS(r.P99), briefMS(r.Max)), nil)
+		picture = append(picture, line("p50 %s  p90 %s  p99 %s  max %s", screen.BriefMS(r.P50), screen.BriefMS(r.P90), screen.BriefMS(r.P99), screen.BriefMS(r.Max)), nil)
 		picture = append(picture, screen.Grid("rrl", bars, screen.Unbounded)...)
 	}
 	for _, code := range slices.Sorted(maps.Keys(r.Errors)) {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/codec"
 )
 
@@ -139,7 +140,7 @@ func (in *inputFile) eachItem(r io.Reader, yield func(mpreg.Value, error) bool) 
 		}
 	}
 	if errors.Is(lines.Err(), bufio.ErrTooLong) {
-		return fmt.Errorf("line %d of %s exceeds %s; to stream bytes, use --input", number, in.name, byteSize(maxLineBytes))
+		return fmt.Errorf("line %d of %s exceeds %s; to stream bytes, use --input", number, in.name, screen.ByteSize(maxLineBytes))
 	}
 	return lines.Err()
 }

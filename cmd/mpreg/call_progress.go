@@ -60,11 +60,11 @@ func (p *inputProgress) erase() {
 // line describes the progress after the given time.
 func (p *inputProgress) line(elapsed time.Duration) screen.Row {
 	read, size := p.input.read.Load(), p.input.size
-	amount := byteSize(read)
+	amount := screen.ByteSize(read)
 	if size > 0 && read <= size { // a file may grow
-		amount = fmt.Sprintf("%d%%, %s of %s", 100*read/size, amount, byteSize(size))
+		amount = fmt.Sprintf("%d%%, %s of %s", 100*read/size, amount, screen.ByteSize(size))
 	}
-	rate := byteSize(int64(float64(read) / elapsed.Seconds()))
+	rate := screen.ByteSize(int64(float64(read) / elapsed.Seconds()))
 	return screen.Row{screen.Plain.Of(amount), screen.Faint.Of(", " + rate + "/s  " + p.input.name)}
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/baseline"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
@@ -44,7 +45,7 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 	case err != nil:
 		return usageError{fmt.Errorf("reading the description: %w", err)}
 	}
-	saved, err := parseBaseline(ctx, data)
+	saved, err := baseline.Parse(ctx, data)
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("reading the description: %w", context.Cause(ctx))
@@ -52,22 +53,22 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 		return usageError{fmt.Errorf("%s: %w; create the file with mpreg check --save", c.File, err)}
 	}
 	if c.Binary {
-		saved.useBinary()
+		saved.UseBinary()
 	}
 	reports, unchecked, err := c.describe(ctx, func(name string) bool { return saved[name] != nil })
 	if err != nil {
 		return err
 	}
-	breaking, err := saved.compare(ctx, reports)
+	breaking, err := saved.Compare(ctx, reports)
 	if err != nil {
 		return err
 	}
-	summary := fmt.Sprintf("no breaking changes in %s on %s", counted(len(saved), "function"), counted(len(reports), "node"))
+	summary := fmt.Sprintf("no breaking changes in %s on %s", screen.Counted(len(saved), "function"), screen.Counted(len(reports), "node"))
 	if err := c.write(std.out, breaking, unchecked, summary); err != nil {
 		return err
 	}
 	if len(breaking) > 0 {
-		return fmt.Errorf("found %s", counted(len(breaking), "breaking change"))
+		return fmt.Errorf("found %s", screen.Counted(len(breaking), "breaking change"))
 	}
 	if len(unchecked) > 0 {
 		return errUnwell
@@ -89,7 +90,7 @@ func (c *checkCommand) save(ctx context.Context, std stdio) error {
 	case len(reports) == 0:
 		return errors.New("nothing saved: no functions are registered")
 	}
-	data, err := formatBaseline(ctx, reports)
+	data, err := baseline.Format(ctx, reports)
 	if err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (c *checkCommand) save(ctx context.Context, std stdio) error {
 }
 
 // describe asks the nodes for the wanted functions, and lists the nodes that could not be asked.
-func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bool) ([]contract.Report, []problem, error) {
+func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bool) ([]contract.Report, []baseline.Problem, error) {
 	client, err := c.client(mpreg.Timeout(c.limit()), mpreg.OnNode("")) // --node selects a member below
 	if err != nil {
 		return nil, nil, err
@@ -137,29 +138,29 @@ func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bo
 
 // uncheckedNodes lists the nodes that did not respond. That includes a dead node unless it has been
 // restarted: it may only be cut off from this part of the cluster, and its functions are unknown.
-func uncheckedNodes(members []contract.Member, reports []contract.Report) []problem {
-	var list []problem
+func uncheckedNodes(members []contract.Member, reports []contract.Report) []baseline.Problem {
+	var list []baseline.Problem
 	for _, r := range reports {
 		if r.Err != nil {
-			list = append(list, problem{Nodes: []string{r.Name}, Message: "cannot be checked: " + withoutPrefix(r.Err.Error())})
+			list = append(list, baseline.Problem{Nodes: []string{r.Name}, Message: "cannot be checked: " + withoutPrefix(r.Err.Error())})
 		}
 	}
 	for _, m := range members {
 		restarted := func(other contract.Member) bool { return other.Name == m.Name && other.Running() }
 		if m.State == "dead" && !slices.ContainsFunc(members, restarted) {
-			list = append(list, problem{Nodes: []string{m.Name}, Message: "cannot be checked: it is unreachable and has been declared dead"})
+			list = append(list, baseline.Problem{Nodes: []string{m.Name}, Message: "cannot be checked: it is unreachable and has been declared dead"})
 		}
 	}
 	return list
 }
 
 // write prints the problems, or summary if there are none.
-func (c *checkCommand) write(w io.Writer, breaking, unchecked []problem, summary string) error {
+func (c *checkCommand) write(w io.Writer, breaking, unchecked []baseline.Problem, summary string) error {
 	if c.Output == "json" {
-		return encoder(screen.Escaping(w)).Encode(map[string]any{
+		return screen.Encoder(screen.Escaping(w)).Encode(map[string]any{
 			"ok":        len(breaking)+len(unchecked) == 0,
-			"breaking":  append([]problem{}, breaking...),
-			"unchecked": append([]problem{}, unchecked...),
+			"breaking":  append([]baseline.Problem{}, breaking...),
+			"unchecked": append([]baseline.Problem{}, unchecked...),
 		})
 	}
 	var text bytes.Buffer
@@ -171,12 +172,4 @@ func (c *checkCommand) write(w io.Writer, breaking, unchecked []problem, summary
 	}
 	_, err := w.Write(text.Bytes())
 	return err
-}
-
-// counted returns a phrase such as "1 node" or "2 nodes".
-func counted(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }

@@ -55,7 +55,7 @@ func (f format) listContexts(w io.Writer, file *contextFile) error {
 		t.Add(screen.Cell{name}, screen.Cell{c.URL}, one(token), one(c.CA))
 	}
 	if f.Output == "json" {
-		return encoder(w).Encode(list)
+		return screen.Encoder(w).Encode(list)
 	}
 	return t.Write(w, true)
 }

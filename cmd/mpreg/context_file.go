@@ -17,6 +17,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/requestfile"
 )
 
 // contextFile has the contexts of a user. Users keep this file, so every later version has to read it:
@@ -80,7 +81,7 @@ func (f *contextFile) decode(data []byte) error {
 		return errors.New("it is not valid UTF-8")
 	}
 	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, new(json.RawMessage))); ok {
-		line, column := position(data, int(syntax.Offset))
+		line, column := requestfile.Position(data, int(syntax.Offset))
 		return fmt.Errorf("malformed JSON at line %d, column %d", line, column) // the text there may be a token
 	}
 	decoder := json.NewDecoder(bytes.NewReader(data))

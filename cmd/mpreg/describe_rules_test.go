@@ -26,7 +26,7 @@ func TestDescribeShowsNamesAndRules(t *testing.T) {
 	}
 	var got strings.Builder
 	for _, f := range d.values() {
-		got.WriteString(f.name + ": " + f.kind + "\n")
+		got.WriteString(f.Name + ": " + f.Kind + "\n")
 	}
 	const want = `shelf: integer
 page: object, or keyword arguments

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/health"
 )
@@ -55,8 +56,8 @@ type checkup struct {
 	Steps []finding `json:"steps"`
 
 	// The first URL that passes every step has the problems of the cluster, or the reason why they are unknown.
-	Problems        []symptom `json:"problems,omitzero"`
-	ProblemsMissing string    `json:"problems_missing,omitempty"`
+	Problems        []overview.Problem `json:"problems,omitzero"`
+	ProblemsMissing string             `json:"problems_missing,omitempty"`
 }
 
 // Run examines all URLs, also after one that does not work: a client would try
@@ -95,7 +96,7 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 
 // failsOn reports whether the cluster has a problem that --fail-on selects, or may have one.
 func (c *doctorCommand) failsOn(d *checkup) bool {
-	selected := func(p symptom) bool { return p.Severity == "critical" || p.Severity == c.FailOn }
+	selected := func(p overview.Problem) bool { return p.Severity == "critical" || p.Severity == c.FailOn }
 	return c.FailOn != "checks" && (d.ProblemsMissing != "" || slices.ContainsFunc(d.Problems, selected))
 }
 
@@ -206,7 +207,7 @@ func (x *examination) reach(ctx context.Context) (found, do string, err error) {
 		return "", "check that a node is listening at this address; a node prints its URL at startup", err
 	}
 	defer conn.Close()
-	return fmt.Sprintf("%s in %.3f ms", conn.RemoteAddr(), milliseconds(time.Since(start))), "", nil
+	return fmt.Sprintf("%s in %.3f ms", conn.RemoteAddr(), screen.Milliseconds(time.Since(start))), "", nil
 }
 
 // address returns the host and port to dial.
@@ -305,5 +306,7 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 	if s.State == "draining" {
 		do = "the node is shutting down; use another node"
 	}
-	return fmt.Sprintf("%s of cluster %q is %s; members: %s", s.Node, s.Cluster, s.State, s.members()), do, nil
+	delete(s.Members, "left") // these may have restarted, and the problems name those that have not
+	delete(s.Members, "dead")
+	return fmt.Sprintf("%s of cluster %q is %s; members: %s", s.Node, s.Cluster, s.State, screen.MemberCounts(s.Members)), do, nil
 }

@@ -2,17 +2,19 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
-// mpreg doctor takes a sample every doctorInterval. It stops after the second unless it awaits errors.
+// mpreg doctor takes a sample every doctorInterval. It stops after the second unless it needs more calls.
 const (
 	doctorInterval = 500 * time.Millisecond
 	doctorSamples  = 11
@@ -29,7 +31,7 @@ func (d *checkup) addProblems(ctx context.Context, t *target) {
 	}
 }
 
-func findProblems(ctx context.Context, t *target) ([]symptom, error) {
+func findProblems(ctx context.Context, t *target) ([]overview.Problem, error) {
 	client, err := t.client()
 	if err != nil {
 		return nil, err
@@ -39,16 +41,18 @@ func findProblems(ctx context.Context, t *target) ([]symptom, error) {
 }
 
 // observe samples a cluster for as short a time as shows its problems.
-func observe(ctx context.Context, s *survey.Survey) ([]symptom, error) {
+func observe(ctx context.Context, s *survey.Survey) ([]overview.Problem, error) {
 	for taken := 1; ; taken++ {
 		sample, err := s.Sample(ctx)
 		if err != nil {
 			return nil, err
 		}
-		// A node that does not respond makes each sample take a timeout.
-		stalled := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures > 0 })
-		if taken == doctorSamples || taken > 1 && (stalled || !awaitsErrors(sample)) {
-			return symptomsOf(sample), nil
+		// A node that does not respond makes each sample take a timeout. It is listed once it has failed twice.
+		stalled := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures > 1 })
+		doubtful := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures == 1 })
+		problems := overview.ProblemsOf(sample)
+		if taken == doctorSamples || taken > 1 && (stalled || !doubtful && !needsMoreCalls(sample, problems)) {
+			return problems, nil
 		}
 		if !tick(ctx, time.After(doctorInterval)) {
 			return nil, ctx.Err()
@@ -56,21 +60,30 @@ func observe(ctx context.Context, s *survey.Survey) ([]symptom, error) {
 	}
 }
 
-// awaitsErrors reports whether a function has had errors, but none during the sample. It may be failing, and rarely called.
-func awaitsErrors(sample *diagnosis.Sample) bool {
-	earlier, current := make(map[string]bool), make(map[string]bool)
-	note := func(list []mpreg.Activity, failing map[string]bool) {
-		for i := range list {
-			if a := &list[i]; a.Errors+a.Failed > 0 {
-				failing[a.Name] = true
+// needsMoreCalls reports whether a function has had errors, and too few calls in the sample to tell how badly it fails.
+func needsMoreCalls(sample *diagnosis.Sample, problems []overview.Problem) bool {
+	const enoughCalls = 50
+	calls := make(map[string]int64) // of the functions that have had errors
+	for i := range sample.Nodes {
+		for k := range sample.Nodes[i].Activity {
+			if a := &sample.Nodes[i].Activity[k]; a.Errors+a.Failed > 0 {
+				calls[a.Name] = 0
 			}
 		}
 	}
 	for i := range sample.Nodes {
-		note(sample.Nodes[i].Activity, earlier)
-		note(sample.Nodes[i].Increase, current)
+		for k := range sample.Nodes[i].Increase {
+			a := &sample.Nodes[i].Increase[k]
+			if n, hadErrors := calls[a.Name]; hadErrors {
+				calls[a.Name] = n + health.Histogram(a.Took).Count()
+			}
+		}
 	}
-	return len(earlier) > len(current)
+	maps.DeleteFunc(calls, func(function string, n int64) bool {
+		critical := func(p overview.Problem) bool { return p.Function == function && p.Severity == "critical" }
+		return n >= enoughCalls || slices.ContainsFunc(problems, critical)
+	})
+	return len(calls) > 0
 }
 
 // problemLines returns the problems in the columns of the steps.
@@ -83,7 +96,11 @@ func (d *checkup) problemLines() (lines [][]string) {
 	}
 	for i := range d.Problems {
 		p := &d.Problems[i]
-		lines = append(lines, []string{"  warn", "cluster", p.Severity + ": " + screen.Printable(p.Title)}, []string{"", "", screen.Printable(p.detail)})
+		mark := "  warn"
+		if p.Severity == "critical" {
+			mark = "  CRIT"
+		}
+		lines = append(lines, []string{mark, "cluster", p.Severity + ": " + screen.Printable(p.Title)}, []string{"", "", screen.Printable(p.Detail)})
 		if p.Message != "" {
 			lines = append(lines, []string{"", "", screen.Printable(p.Message)})
 		}

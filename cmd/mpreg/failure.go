@@ -237,7 +237,7 @@ func newJSONError(e *mpreg.Error) jsonError {
 func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 	failure := newJSONError(e)
 	failure.Hint = f.hint(e)
-	if err := encoder(screen.Escaping(w)).Encode(map[string]jsonError{"error": failure}); err != nil {
+	if err := screen.Encoder(screen.Escaping(w)).Encode(map[string]jsonError{"error": failure}); err != nil {
 		fmt.Fprintf(w, "mpreg: printing the error %q: %v\n", e.Message, err)
 	}
 }
@@ -246,7 +246,7 @@ func (f *callFailure) writeJSON(w io.Writer, e *mpreg.Error) {
 func (t *target) warn(w io.Writer, text string) {
 	text = withoutPrefix(text)
 	if t.Output == "json" {
-		_ = encoder(screen.Escaping(w)).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
+		_ = screen.Encoder(screen.Escaping(w)).Encode(map[string]string{"warning": text}) // there is nowhere to report a failure
 		return
 	}
 	fmt.Fprintf(w, "mpreg: %s\n", screen.Printable(text))

@@ -66,6 +66,10 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 		if !isReference {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
 		}
+	case mpreg.InvalidRequest:
+		if strings.Contains(e.Message, " is sharded by ") && !f.graph {
+			return "select the shard with --key or --loc"
+		}
 	case mpreg.DeadlineExceeded:
 		return f.timeoutHint(e)
 	case mpreg.Internal:

@@ -38,6 +38,8 @@ func TestHint(t *testing.T) {
 		{"a result has no such part", plain, true,
 			mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Node: "n", Executed: no, Details: map[string]any{"reference": "a"}}, ""},
 		{"a function does not like it", plain, false, mpreg.Error{Code: mpreg.InvalidArgument, Function: "f", Node: "n", Executed: yes}, ""},
+		{"no key", plain, false, mpreg.Error{Code: mpreg.InvalidRequest, Executed: no, Message: `function "f" is sharded by key, and the call has none`},
+			"select the shard with --key or --loc"},
 		{"too slow", hurried, false, mpreg.Error{Code: mpreg.DeadlineExceeded, Executed: maybe}, slow},
 		{"too slow to connect", hurried, false, mpreg.Error{Code: mpreg.DeadlineExceeded, Executed: no}, slow},
 		{"a deadline that is not ours", plain, false, mpreg.Error{Code: mpreg.DeadlineExceeded, Executed: yes}, ""},

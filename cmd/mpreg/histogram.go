@@ -3,6 +3,8 @@ package main
 import (
 	"math"
 	"time"
+
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 // histogram counts calls by the time that they took. The first count is for less than 1 µs, and the bound of the
@@ -69,7 +71,7 @@ func (h *histogram) buckets(n int) []bucket {
 	}
 	list := []bucket{}
 	for size := (len(h.counts) - first + n - 1) / n; first < len(h.counts); first += size {
-		list = append(list, bucket{milliseconds(h.bound(first + size - 1)), sum(h.counts[first:min(first+size, len(h.counts))])})
+		list = append(list, bucket{screen.Milliseconds(h.bound(first + size - 1)), sum(h.counts[first:min(first+size, len(h.counts))])})
 	}
 	return list
 }

@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
 // listing is a command that shows the cluster in tables.
@@ -38,14 +38,15 @@ func (l *listing) list(ctx context.Context, std stdio, function string, tableOf 
 // because the node may be older or newer than this command, and have fewer or
 // other fields.
 type member struct {
-	ID        string      `json:"id"`
-	Name      string      `json:"name"`
-	State     string      `json:"state"`
-	Since     time.Time   `json:"since"`
-	URLs      []string    `json:"urls"`
-	Resources []string    `json:"resources"`
-	Functions []offer     `json:"functions"`
-	Load      json.Number `json:"load"`
+	ID          string      `json:"id"`
+	Name        string      `json:"name"`
+	Incarnation int64       `json:"incarnation"`
+	State       string      `json:"state"`
+	Since       time.Time   `json:"since"`
+	URLs        []string    `json:"urls"`
+	Resources   []string    `json:"resources"`
+	Functions   []offer     `json:"functions"`
+	Load        json.Number `json:"load"`
 }
 
 // offer is a function under a name with a set of locs.
@@ -56,21 +57,23 @@ type offer struct {
 }
 
 // String returns the offer as one word, such as train[big,gpu].
-func (o offer) String() string {
-	if len(o.Locs) == 0 {
-		return o.Name
-	}
-	return o.Name + "[" + strings.Join(o.Locs, ",") + "]"
-}
+func (o offer) String() string { return screen.Registration(o.Name, o.Locs) }
 
 // offers reports whether calls may still go to the member.
 func (m *member) offers() bool { return m.State != "left" && m.State != "dead" }
+
+// succeeds reports whether m is old after a restart.
+func (m *member) succeeds(old *member) bool { return diagnosis.Succeeds(m.identity(), old.identity()) }
+
+func (m *member) identity() *mpreg.Member {
+	return &mpreg.Member{Name: m.Name, Incarnation: m.Incarnation, State: mpreg.MemberState(m.State), Since: m.Since, URLs: m.URLs}
+}
 
 type peersCommand struct{ listing }
 
 // Help shows an example.
 func (*peersCommand) Help() string {
-	return `The node that responded is listed first and marked with *. Nodes that have left or died remain listed for a few minutes.
+	return `The node that responded is listed first and marked with *. Nodes that have left or died remain listed for a few minutes, unless they have restarted. -o json also lists those.
 
 RESOURCES are the locs (labels) that apply to every function on the node. LOAD is a recent count of the commands running on it; the responding node counts this query too. AGE is the time since the responding node learned of its current state.
 
@@ -89,6 +92,10 @@ func peersTable(members []member, now time.Time) *screen.Table {
 		{Title: "NAME"}, {Title: "STATE"}, {Title: "URLS", List: true, First: true},
 		{Title: "FUNCTIONS", List: true}, {Title: "RESOURCES", List: true}, {Title: "LOAD"}, {Title: "AGE"},
 	}}
+	all := slices.Clone(members)
+	members = slices.DeleteFunc(members, func(old member) bool {
+		return !old.offers() && slices.ContainsFunc(all, func(m member) bool { return m.succeeds(&old) })
+	})
 	if len(members) > 0 {
 		members[0].Name += "*"
 		slices.SortStableFunc(members[1:], func(a, b member) int {
@@ -100,7 +107,7 @@ func peersTable(members []member, now time.Time) *screen.Table {
 		for i, o := range m.Functions {
 			functions[i] = o.String()
 		}
-		t.Add(screen.Cell{m.Name}, one(m.State), m.URLs, functions, m.Resources, one(m.Load.String()), one(age(m.Since, now)))
+		t.Add(screen.Cell{m.Name}, one(m.State), m.URLs, functions, m.Resources, one(m.Load.String()), one(screen.Age(m.Since, now)))
 	}
 	return t
 }
@@ -111,24 +118,6 @@ func one(text string) screen.Cell {
 		return nil
 	}
 	return screen.Cell{text}
-}
-
-// age says in the largest unit how long ago a time was. It is empty if the time
-// is not known. The node's clock may be ahead of this machine's.
-func age(since, now time.Time) string {
-	if since.IsZero() {
-		return ""
-	}
-	d := max(0, now.Sub(since))
-	switch {
-	case d < time.Minute:
-		return strconv.Itoa(int(d.Seconds())) + "s"
-	case d < time.Hour:
-		return strconv.Itoa(int(d.Minutes())) + "m"
-	case d < 48*time.Hour:
-		return strconv.Itoa(int(d.Hours())) + "h"
-	}
-	return strconv.Itoa(int(d.Hours()/24)) + "d"
 }
 
 type functionsCommand struct {

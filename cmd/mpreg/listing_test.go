@@ -23,6 +23,7 @@ const membersJSON = `[
   {"name":"train","locs":[],"signature":"(string, main.settings) bool"},
   {"name":"train","locs":["big","gpu"],"signature":"(string, main.settings) bool"},
   {"name":"vectors","locs":[],"signature":"(...float64) []float64"}],"load":17,"version":4,"mood":"good"},
+{"id":"01","name":"beta","incarnation":1,"state":"left","since":"2026-05-04T09:59:58Z"},
 {"id":"02","name":"zeta"},
 {"id":"05","name":"alpha","state":"suspect","since":"2026-05-04T11:59:57.5Z","urls":[],"resources":null,"functions":[
   {"name":"train","locs":["big","gpu"],"signature":"(string) bool"},{"name":"predict","locs":["gpu"],"signature":"(string) float64"}],"load":0},
@@ -60,28 +61,6 @@ zeta   -        -                                                -              
 		if diff := cmp.Diff(want, out.String()); diff != "" {
 			t.Errorf("wide %t (-want +got):\n%s", wide, diff)
 		}
-	}
-}
-
-func TestAge(t *testing.T) {
-	now := time.Date(2026, 5, 4, 12, 0, 0, 0, time.UTC)
-	for d, want := range map[time.Duration]string{
-		-time.Hour:                      "0s",
-		time.Second - 1:                 "0s",
-		time.Minute - 1:                 "59s",
-		time.Minute:                     "1m",
-		time.Hour - 1:                   "59m",
-		time.Hour:                       "1h",
-		48*time.Hour - 1:                "47h",
-		48 * time.Hour:                  "2d",
-		400*24*time.Hour + 23*time.Hour: "400d",
-	} {
-		if got := age(now.Add(-d), now); got != want {
-			t.Errorf("%v: got %q, want %q", d, got, want)
-		}
-	}
-	if got := age(time.Time{}, now); got != "" {
-		t.Errorf("a time that is not known: %q", got)
 	}
 }
 

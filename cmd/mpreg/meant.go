@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/agnivade/levenshtein"
+	"github.com/mpreg/mpreg/internal/nearest" //nolint:depguard // suggests names as a node does
 
 	"github.com/mpreg/mpreg"
 )
@@ -36,21 +35,7 @@ func (f *callFailure) lookAround(ctx context.Context) {
 	for _, o := range offers {
 		names = append(names, o.Name)
 	}
-	f.meant = nearest(e.Function, names)
-}
-
-// nearest returns the name that differs least from a name, unless the name itself is there
-// or all others differ in more than a few characters.
-func nearest(name string, names []string) string {
-	if slices.Contains(names, name) {
-		return "" // offered, but not with the locs that the call wants
+	if !slices.Contains(names, e.Function) { // otherwise only the locs are wrong
+		f.meant = nearest.Name(e.Function, names)
 	}
-	best, least := "", min(len(name), 2+len(name)/4) // two letters that changed places make a distance of 2
-	for _, other := range names {
-		distance := levenshtein.ComputeDistance(strings.ToLower(name), strings.ToLower(other))
-		if distance < least {
-			best, least = other, distance
-		}
-	}
-	return best
 }

@@ -21,7 +21,7 @@ type format struct {
 // print prints a line for people, or the value as a line of JSON.
 func (f format) print(w io.Writer, value any, text string) error {
 	if f.Output == "json" {
-		return encoder(screen.Escaping(w)).Encode(value) // a pipe often leads to a terminal
+		return screen.Encoder(screen.Escaping(w)).Encode(value) // a pipe often leads to a terminal
 	}
 	_, err := fmt.Fprintln(w, text)
 	return err
@@ -147,10 +147,4 @@ func writeReport(w io.Writer, r *mpreg.Response) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s", screen.Aligned(lines))
 	return err
-}
-
-func encoder(w io.Writer) *json.Encoder {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	return e
 }

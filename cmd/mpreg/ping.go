@@ -96,7 +96,7 @@ func (c *pingCommand) call(ctx context.Context, client *mpreg.Client) roundTrip 
 	defer cancel()
 	start := time.Now()
 	_, err := client.Call(ctx, "echo", nil)
-	trip := roundTrip{MS: milliseconds(time.Since(start)), err: err}
+	trip := roundTrip{MS: screen.Milliseconds(time.Since(start)), err: err}
 	if err != nil {
 		trip.MS, trip.Error = 0, err.Error()
 	}
@@ -112,8 +112,6 @@ func tick(ctx context.Context, ticks <-chan time.Time) bool {
 		return false
 	}
 }
-
-func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1e3 }
 
 // roundTrip is a call and its answer.
 type roundTrip struct {

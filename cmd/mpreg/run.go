@@ -1,19 +1,18 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
-	"unicode/utf8"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/requestfile"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/waterfall"
 )
 
 type runCommand struct {
@@ -63,12 +62,12 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	case err != nil:
 		return usageError{fmt.Errorf("reading the request: %w", err)}
 	}
-	request, err := parseRequest(c.name(), data)
+	request, err := requestfile.Parse(c.name(), data)
 	if err != nil {
 		return usageError{c.failed(err, true)}
 	}
-	for _, field := range unknownFields(data) {
-		c.warn(std.err, fmt.Sprintf("%s: ignoring unknown field %s%s", c.name(), field, field.question()))
+	for _, field := range requestfile.UnknownFields(data) {
+		c.warn(std.err, fmt.Sprintf("%s: ignoring unknown field %s%s", c.name(), field, field.Question()))
 	}
 	if c.Explain {
 		return c.explain(ctx, std.out, request)
@@ -100,15 +99,15 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	if !shows && c.Timeline == "" {
 		return c.do(ctx, request, true)
 	}
-	var t timeline
-	fall, anyEnded := &waterfall{}, false
+	var t waterfall.Timeline
+	fall, anyEnded := &waterfall.Chart{}, false
 	followed := c.target
 	followed.onEvent = func(e mpreg.Event) {
 		if c.Timeline != "" {
-			t.note(e)
+			t.Note(e)
 		}
 		anyEnded = anyEnded || e.Kind != mpreg.CommandStarted
-		fall.note(e)
+		fall.Note(e)
 	}
 	var beside sync.WaitGroup
 	var names map[string]string
@@ -118,14 +117,14 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	beside.Go(func() {
 		<-early.Done()
 		names = c.nodeNames(asking)
-		fall.name(names)
+		fall.Name(names)
 	})
 	stop := func() {}
 	if shows {
-		stop = fall.show(std.errDisplay)
+		stop = fall.Show(std.errDisplay)
 	}
 	response, err := followed.do(ctx, request, true)
-	fall.end(time.Now())
+	fall.End(time.Now())
 	if err != nil && !anyEnded {
 		forgo() // no node may be there to ask
 	}
@@ -133,7 +132,7 @@ func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request)
 	beside.Wait()
 	stop()
 	if c.Timeline != "" {
-		if failure := t.save(c.Timeline, names); failure != nil {
+		if failure := t.Save(c.Timeline, names); failure != nil {
 			c.warn(std.err, fmt.Sprintf("cannot write the timeline: %v", failure))
 		}
 	}
@@ -193,7 +192,7 @@ func (c *runCommand) explain(ctx context.Context, w io.Writer, request *mpreg.Re
 func withoutOthers(request []byte, err error) error {
 	failure, ok := errors.AsType[*callFailure](err)
 	e, refused := errors.AsType[*mpreg.Error](err)
-	if ok && refused && startsWith(body(request), e.Command) {
+	if ok && refused && requestfile.StartsWith(requestfile.Body(request), e.Command) {
 		failure.graph = false
 	}
 	return err
@@ -205,44 +204,4 @@ func (c *runCommand) name() string {
 		return "standard input"
 	}
 	return c.File
-}
-
-// parseRequest reads a request from a file. Its error says where the JSON is
-// malformed.
-func parseRequest(file string, data []byte) (*mpreg.Request, error) {
-	malformed := func(where, format string, args ...any) error {
-		e := mpreg.Errorf(mpreg.InvalidRequest, "%s: "+format, append([]any{where}, args...)...)
-		e.Executed = mpreg.ExecutedNo
-		return e
-	}
-	if len(bytes.TrimSpace(data)) == 0 {
-		return nil, malformed(file, "empty input; expected a request such as %s", requestExample)
-	}
-	var whole json.RawMessage
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, &whole)); ok {
-		line, column := position(data, int(syntax.Offset))
-		return nil, malformed(fmt.Sprintf("%s:%d:%d", file, line, column), "malformed JSON: %s", syntaxAdvice(data, syntax))
-	}
-	request, err := mpreg.ParseRequest(data)
-	if e, ok := errors.AsType[*mpreg.Error](err); ok {
-		for _, field := range unknownFields(data) {
-			switch {
-			case field.meant == "":
-			case strings.Contains(e.Message, fmt.Sprintf("%q", field.at+field.meant)): // it is missing
-				e.Message += fmt.Sprintf("; found unknown field %s%s", field, field.question())
-			case strings.HasPrefix(e.Message, "unknown ") && strings.Contains(e.Message, fmt.Sprintf("field %q:", field.name)): // in strict mode
-				e.Message += fmt.Sprintf("; did you mean %q?", field.meant)
-				return nil, err
-			}
-		}
-	}
-	return request, err
-}
-
-// position returns the line and the column, in characters, of the last of the
-// first n bytes. Both begin at 1.
-func position(data []byte, n int) (line, column int) {
-	before := data[:max(0, min(n, len(data))-1)]
-	begin := bytes.LastIndexByte(before, '\n') + 1
-	return 1 + bytes.Count(before, []byte("\n")), 1 + utf8.RuneCount(before[begin:])
 }

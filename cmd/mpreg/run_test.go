@@ -17,6 +17,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/requestfile"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
 func TestRun(t *testing.T) {
@@ -232,11 +234,42 @@ func TestParseRequestErrorPosition(t *testing.T) {
 			`field "cmds" is missing or empty; found unknown field "commands": did you mean "cmds"?`},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			_, err := parseRequest("f.json", []byte(test.request))
+			_, err := requestfile.Parse("f.json", []byte(test.request))
 			e, ok := errors.AsType[*mpreg.Error](err)
 			if !ok || e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo || !strings.HasPrefix(e.Message, test.want) {
 				t.Errorf("got %v, want an invalid request, not executed, that begins with %s", err, test.want)
 			}
 		})
+	}
+}
+
+func displayIn(w io.Writer) *screen.Display {
+	return &screen.Display{W: w, Size: func() (int, int) { return 80, 24 }}
+}
+
+// TestDisplay: a picture replaces the one before, and no line of it wraps.
+func TestDisplay(t *testing.T) {
+	var out strings.Builder
+	d := screen.Display{W: &out, Colour: true, Size: func() (int, int) { return 5, 24 }}
+	d.Draw([]screen.Row{nil, nil})
+	out.Reset()
+	d.Draw([]screen.Row{{screen.Red.Of("日本語"), screen.Plain.Of("x")}})
+	if got, want := out.String(), "\r\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+// TestRunOnTerminal: the waterfall is for people, and stays out of the results.
+func TestRunOnTerminal(t *testing.T) {
+	url := startNode(t, nil)
+	for flag, shows := range map[string]bool{"--output=text": true, "--output=json": false, "--quiet": false} {
+		var out, drawn strings.Builder
+		in := strings.NewReader(`{"cmds":[{"name":"a","fun":"echo","args":[1]},{"name":"b","fun":"echo","args":["a"]}]}`)
+		status := run(t.Context(), []string{"run", "-", "--url", url, flag}, stdio{in: in, out: &out, err: &drawn, errDisplay: displayIn(&drawn)})
+		text := drawn.String()
+		if status != exitOK || strings.Join(strings.Fields(out.String()), "") != `{"b":1}` ||
+			strings.Contains(text, "node-1") != shows || strings.Contains(text, "2 finished") != shows {
+			t.Errorf("%s: status %d, %q and %q", flag, status, &out, text)
+		}
 	}
 }

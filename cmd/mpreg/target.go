@@ -207,12 +207,21 @@ func (t *target) patiently(ctx context.Context, client *mpreg.Client, call func(
 	}
 	starting, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
-	for {
-		err := call(ctx)
-		if !mayStart(err) || !wait(starting, client) {
-			return err
+	err := call(ctx)
+	for mayStart(err) && wait(starting, client) {
+		next := call(ctx)
+		if timedOutUnsent(next) {
+			break // the earlier error says why
 		}
+		err = next
 	}
+	return err
+}
+
+// timedOutUnsent reports whether a call timed out before it reached a node.
+func timedOutUnsent(err error) bool {
+	e, ok := errors.AsType[*mpreg.Error](err)
+	return ok && e.Code == mpreg.DeadlineExceeded && e.Executed == mpreg.ExecutedNo && e.Node == ""
 }
 
 // wait waits for retryPause, or until the client is connected. It reports

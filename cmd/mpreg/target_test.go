@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -145,7 +147,9 @@ func TestCallWithoutNode(t *testing.T) {
 	const url = "ws://127.0.0.1:1"
 	for _, flags := range [][]string{nil, {"--timeout", "1s"}} {
 		args := append([]string{"call", "-o", "json", "--url", url, "echo", "1"}, flags...)
-		got := execute(t.Context(), "", args...)
+		var got outcome
+		// Fake time stands still during a dial, so the timeout cannot end the first one.
+		synctest.Test(t, func(t *testing.T) { got = execute(t.Context(), "", args...) })
 		f := parseFailure(t, exitNotExecuted, got)
 		if f.Error.Name != "unavailable" || f.Error.Details.Executed != "no" || !strings.Contains(got.err, "refused") {
 			t.Errorf("%q: %s\nwant unavailable, not executed, connection refused", flags, got.err)
@@ -154,6 +158,26 @@ func TestCallWithoutNode(t *testing.T) {
 			t.Errorf("%q: hint %q, want %q", flags, f.Error.Hint, want)
 		}
 	}
+}
+
+func TestTimeoutDuringRetryKeepsDialError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		there := target{URL: "ws://127.0.0.1:1", Timeout: timeout(time.Second)}
+		client, err := there.client()
+		testkit.Must(t, err)
+		defer client.Close()
+		calls := 0
+		err = there.patiently(t.Context(), client, func(ctx context.Context) error {
+			if calls++; calls > 1 {
+				<-ctx.Done()
+			}
+			_, err := client.Call(ctx, "echo", 1)
+			return err
+		})
+		if calls != 2 || !unreachable(err) {
+			t.Errorf("got %v after %d calls, want the refusal after 2", err, calls)
+		}
+	})
 }
 
 // TestNoRetryAfterResponse: after any answer a call is not repeated,

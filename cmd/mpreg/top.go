@@ -5,13 +5,13 @@ import (
 	"context"
 	"io"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/term"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
@@ -45,15 +45,15 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 	}
 	defer client.Close()
 	s := &survey.Survey{Client: client, Timeout: c.limit(), Node: c.Node, Function: c.Fun}
-	var first *overview
+	var first *overview.Overview
 	err = c.patiently(ctx, client, func(context.Context) (err error) {
-		first, err = look(ctx, s) // --timeout is for each node: one that hangs must not end the command
+		first, err = overview.Take(ctx, s) // --timeout is for each node: one that hangs must not end the command
 		return err
 	})
 	if err != nil {
 		return c.failed(err, false)
 	}
-	if c.Fun != "" && len(first.Functions)+len(first.Recent) == 0 && !slices.ContainsFunc(first.Nodes, func(n nodeLoad) bool { return n.urgency() > alive }) {
+	if c.Fun != "" && first.IsEmpty() {
 		e := mpreg.Errorf(mpreg.NotFound, "no node provides function %q or has counted a call of it", c.Fun)
 		e.Function, e.Executed = c.Fun, mpreg.ExecutedNo
 		return c.failed(e, false)
@@ -64,7 +64,7 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 	}
 	ticks := time.Tick(max(1, time.Duration(c.Interval)))
 	for n := uint(0); (c.Count == 0 || n < c.Count) && tick(ctx, ticks); n++ {
-		o, err := look(ctx, s)
+		o, err := overview.Take(ctx, s)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil && c.Count > 0:
@@ -72,8 +72,8 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 		case err != nil:
 			c.warn(std.err, "no response, retrying: "+err.Error())
 		default:
-			o.sort(c.Sort)
-			if err := c.print(std.out, o, screen.PlainPicture(o.picture(screen.Unbounded, screen.Unbounded))+"\n"); err != nil {
+			o.Sort(c.Sort)
+			if err := c.print(std.out, o, screen.PlainPicture(o.Picture(screen.Unbounded, screen.Unbounded))+"\n"); err != nil {
 				return err
 			}
 		}
@@ -85,9 +85,9 @@ func (c *topCommand) Run(ctx context.Context, std stdio) error {
 var sortKeys = map[byte]string{'c': "calls", 'e': "errors", 't': "time", 'n': "name"}
 
 // live fills the terminal. Another goroutine asks the cluster, so that keys work while a node hangs.
-func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, shown *overview) {
+func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, shown *overview.Overview) {
 	type result struct {
-		*overview
+		*overview.Overview
 		err error
 	}
 	looks := make(chan result)
@@ -98,7 +98,7 @@ func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, show
 	looking.Go(func() {
 		// The first picture has no rates, so the second one comes soon.
 		for pause := time.Duration(c.Interval) / 8; tick(ctx, time.After(pause)); pause = time.Duration(c.Interval) {
-			o, err := look(ctx, s)
+			o, err := overview.Take(ctx, s)
 			select {
 			case looks <- result{o, err}:
 			case <-ctx.Done():
@@ -116,14 +116,14 @@ func (c *topCommand) live(ctx context.Context, std stdio, s *survey.Survey, show
 		if failure != nil {
 			foot = screen.Red.Of("no response since " + shown.Time.Format(time.TimeOnly) + ", retrying: " + failure.Error())
 		}
-		shown.sort(c.Sort)
+		shown.Sort(c.Sort)
 		columns, rows := d.Size()
-		d.Paint(screen.CursorHome, append(shown.picture(columns, rows-3), nil, screen.Row{foot}))
+		d.Paint(screen.CursorHome, append(shown.Picture(columns, rows-3), nil, screen.Row{foot}))
 		select {
 		case <-ctx.Done():
 			return
 		case l := <-looks:
-			shown, failure = cmp.Or(l.overview, shown), l.err
+			shown, failure = cmp.Or(l.Overview, shown), l.err
 		case key := <-keys:
 			const ctrlC, ctrlD = 3, 4
 			if key == 'q' || key == ctrlC || key == ctrlD {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -78,22 +79,22 @@ func runIncident(t *testing.T, fault func(ctx context.Context, node int, shard s
 }
 
 // top returns one sample of mpreg top for a caller.
-func (in incident) top(token, function string) *overview {
+func (in incident) top(token, function string) *overview.Overview {
 	in.t.Helper()
 	s := &survey.Survey{Client: in.Node(0).Client(mpreg.WithToken(token)), Function: function, Timeout: time.Second}
-	_, err := look(in.t.Context(), s)
+	_, err := overview.Take(in.t.Context(), s)
 	must(in.t, err)
 	<-time.After(2 * time.Second)
-	o, err := look(in.t.Context(), s)
+	o, err := overview.Take(in.t.Context(), s)
 	must(in.t, err)
-	o.sort("calls")
+	o.Sort("calls")
 	return o
 }
 
 // wantScreen checks that a terminal of 80 by 24 shows text that matches each pattern.
-func (in incident) wantScreen(o *overview, patterns ...string) {
+func (in incident) wantScreen(o *overview.Overview, patterns ...string) {
 	in.t.Helper()
-	picture := o.picture(80, 21)
+	picture := o.Picture(80, 21)
 	var screen strings.Builder
 	for _, r := range picture {
 		screen.WriteString(r.Text(80, false) + "\n")
@@ -190,7 +191,7 @@ func TestRarelyCalledFunction(t *testing.T) {
 				_, _ = client.Call(t.Context(), "rare")
 			}
 		})
-		wantCritical := func(who string, list []symptom) {
+		wantCritical := func(who string, list []overview.Problem) {
 			if len(list) != 1 || list[0].Severity != "critical" || list[0].Function != "rare" {
 				t.Errorf("%s after %v: %+v", who, time.Since(start), list)
 			}
@@ -198,7 +199,7 @@ func TestRarelyCalledFunction(t *testing.T) {
 		s := &survey.Survey{Client: client}
 		idle := 0
 		for i := range 12 {
-			o, err := look(t.Context(), s)
+			o, err := overview.Take(t.Context(), s)
 			must(t, err)
 			if i > 2 {
 				wantCritical("top", o.Problems)
@@ -217,4 +218,51 @@ func TestRarelyCalledFunction(t *testing.T) {
 			wantCritical("doctor", list)
 		}
 	})
+}
+
+// TestDoctorWaitsForSeverity has a problem that is only a warning between two calls.
+func TestDoctorWaitsForSeverity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		c.Node(1).Server().MustRegister("f", func() {})
+		c.WaitConverged()
+		must(t, c.Node(1).Stop())
+		client := c.Node(0).Client()
+		call := func() { _, _ = client.Call(t.Context(), "f") }
+		call()
+		defer time.AfterFunc(2*time.Second, call).Stop()
+		list, err := observe(t.Context(), &survey.Survey{Client: client})
+		if err != nil || len(list) != 1 || list[0].Severity != "critical" {
+			t.Errorf("got %+v, %v; want a critical problem", list, err)
+		}
+	})
+}
+
+// TestDoctorWaitsForEnoughCalls has a function whose first errors in a sample could be those of a healthy application.
+func TestDoctorWaitsForEnoughCalls(t *testing.T) {
+	for every, want := range map[int]int{3: 1, 20: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			node := mpregtest.NewCluster(t, 1).Node(0)
+			node.Server().MustRegister("f", func(n int) error {
+				if n%every == 0 {
+					return errors.New("cursor expired")
+				}
+				return nil
+			})
+			client := node.Client()
+			var calls sync.WaitGroup
+			t.Cleanup(calls.Wait)
+			calls.Go(func() {
+				ticks := time.Tick(150 * time.Millisecond)
+				for n := 1; tick(t.Context(), ticks); n++ {
+					_, _ = client.Call(t.Context(), "f", n)
+				}
+			})
+			<-time.After(time.Minute)
+			list, err := observe(t.Context(), &survey.Survey{Client: client})
+			if err != nil || len(list) != want {
+				t.Errorf("one call in %d fails: got %+v, %v; want %d problems", every, list, err, want)
+			}
+		})
+	}
 }

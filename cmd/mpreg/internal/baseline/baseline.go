@@ -1,4 +1,4 @@
-package main
+package baseline
 
 import (
 	"bytes"
@@ -10,12 +10,13 @@ import (
 	"io"
 	"slices"
 
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
 
-// A baseline is the saved description that mpreg check compares with a cluster, by function name.
+// A Baseline is the saved description that mpreg check compares with a cluster, by function name.
 // Its file is a JSON list of entries, so the output of mpreg describe -o json is also valid.
-type baseline map[string][]*entry
+type Baseline map[string][]*entry
 
 // entry is a saved registration.
 type entry struct {
@@ -25,11 +26,11 @@ type entry struct {
 	contract *contract.Contract
 }
 
-// formatBaseline returns the file for the given registrations. Replicas share an entry, and the
+// Format returns the file for the given registrations. Replicas share an entry, and the
 // order does not depend on the nodes.
-func formatBaseline(ctx context.Context, reports []contract.Report) ([]byte, error) {
+func Format(ctx context.Context, reports []contract.Report) ([]byte, error) {
 	var file bytes.Buffer
-	out := encoder(&file)
+	out := screen.Encoder(&file)
 	out.SetIndent("  ", "  ")
 	file.WriteString("[")
 	for i, e := range distinctEntries(reports) {
@@ -69,7 +70,7 @@ func distinctEntries(reports []contract.Report) []*entry {
 		if texts[key] == nil {
 			e.Name, e.Locs = "", nil
 			var data bytes.Buffer
-			_ = encoder(&data).Encode(e) // formatBaseline reports the error
+			_ = screen.Encoder(&data).Encode(e) // Format reports the error
 			texts[key] = data.Bytes()
 		}
 		return texts[key]
@@ -84,10 +85,10 @@ func distinctEntries(reports []contract.Report) []*entry {
 	return slices.CompactFunc(list, func(a, b *entry) bool { return compare(a, b) == 0 })
 }
 
-// parseBaseline reads one or more lists of entries, so that several descriptions can be appended to
+// Parse reads one or more lists of entries, so that several descriptions can be appended to
 // one file.
-func parseBaseline(ctx context.Context, data []byte) (baseline, error) {
-	b := make(baseline)
+func Parse(ctx context.Context, data []byte) (Baseline, error) {
+	b := make(Baseline)
 	var cache contract.Cache
 	for in := json.NewDecoder(bytes.NewReader(data)); ; {
 		var list []entry
@@ -121,8 +122,8 @@ func parseBaseline(ctx context.Context, data []byte) (baseline, error) {
 	return b, nil
 }
 
-// useBinary makes b stand for callers that use the binary protobuf codec.
-func (b baseline) useBinary() {
+// UseBinary makes b stand for callers that use the binary protobuf codec.
+func (b Baseline) UseBinary() {
 	for _, entries := range b {
 		for _, e := range entries {
 			e.contract.UseBinary()

@@ -1,4 +1,4 @@
-package main
+package overview
 
 import (
 	"strconv"
@@ -27,8 +27,8 @@ type traffic struct {
 // runsOf returns the traffic of the calls that ran.
 func runsOf(f *diagnosis.Figures) traffic {
 	return traffic{
-		Calls: f.Runs, Failed: f.Failures, P50: milliseconds(f.Took.Quantile(0.5)), P99: milliseconds(f.Took.Quantile(0.99)),
-		Running: f.Running, Oldest: milliseconds(f.Oldest),
+		Calls: f.Runs, Failed: f.Failures, P50: screen.Milliseconds(f.Took.Quantile(0.5)), P99: screen.Milliseconds(f.Took.Quantile(0.99)),
+		Running: f.Running, Oldest: screen.Milliseconds(f.Oldest),
 	}
 }
 
@@ -50,7 +50,7 @@ func (t *traffic) figures() screen.Row {
 		figures[1] = screen.Red.Of(screen.Amount(t.Failed))
 	}
 	if t.P99 > 0 {
-		figures[2], figures[3] = screen.Plain.Of(briefMS(t.P50)), screen.Plain.Of(briefMS(t.P99))
+		figures[2], figures[3] = screen.Plain.Of(screen.BriefMS(t.P50)), screen.Plain.Of(screen.BriefMS(t.P99))
 	}
 	return figures
 }
@@ -60,5 +60,5 @@ func (t *traffic) backlog() screen.Row {
 	if t.Oldest == 0 { // there is none, or only streams that are flowing
 		return screen.Titles(strconv.Itoa(t.Running), "-")
 	}
-	return screen.Row{screen.Plain.Of(strconv.Itoa(t.Running)), screen.Plain.Of(briefMS(t.Oldest))}
+	return screen.Row{screen.Plain.Of(strconv.Itoa(t.Running)), screen.Plain.Of(screen.BriefMS(t.Oldest))}
 }

@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import (
 	"slices"
@@ -23,7 +23,7 @@ func TestUnknownFields(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			var got []string
-			for _, field := range unknownFields([]byte(test.request)) {
+			for _, field := range UnknownFields([]byte(test.request)) {
 				got = append(got, field.String())
 			}
 			if !slices.Equal(got, test.want) {

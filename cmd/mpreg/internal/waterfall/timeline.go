@@ -1,4 +1,4 @@
-package main
+package waterfall
 
 import (
 	"bufio"
@@ -13,8 +13,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// timeline is what happened to the commands of a request, for programs that show traces.
-type timeline struct{ ended []*span }
+// Timeline is what happened to the commands of a request, for programs that show traces.
+type Timeline struct{ ended []*span }
 
 // span is what a trace needs of a command or element that has ended.
 type span struct {
@@ -26,8 +26,8 @@ type span struct {
 	failure                 string
 }
 
-// note takes an event of the request.
-func (t *timeline) note(e mpreg.Event) {
+// Note takes an event of the request.
+func (t *Timeline) Note(e mpreg.Event) {
 	if e.Kind == mpreg.CommandStarted { // the end has the start, too
 		return
 	}
@@ -52,7 +52,7 @@ type traceEvent struct {
 
 // write writes the timeline, one event at a time because a fan-out can have many. Each node is a process,
 // with as many threads as commands ran there at a time. names has the names of nodes by their ids.
-func (t *timeline) write(w io.Writer, names map[string]string) error {
+func (t *Timeline) write(w io.Writer, names map[string]string) error {
 	slices.SortStableFunc(t.ended, func(a, b *span) int { return a.start.Compare(b.start) })
 	out := bufio.NewWriter(w) // Flush reports any earlier write error
 	_, _ = out.WriteString(`{"displayTimeUnit":"ms","traceEvents":[`)
@@ -89,8 +89,8 @@ func (t *timeline) write(w io.Writer, names map[string]string) error {
 	return out.Flush()
 }
 
-// save writes the timeline to a file.
-func (t *timeline) save(file string, names map[string]string) error {
+// Save writes the timeline to a file.
+func (t *Timeline) Save(file string, names map[string]string) error {
 	f, err := os.Create(file)
 	if err != nil {
 		return err

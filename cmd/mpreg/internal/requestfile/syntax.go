@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import (
 	"bytes"
@@ -106,6 +106,6 @@ func endAdvice(data []byte) string {
 		return noJSON
 	}
 	last := open[len(open)-1]
-	line, column := position(data, last+1)
+	line, column := Position(data, last+1)
 	return fmt.Sprintf("unexpected end of input: the %c at %d:%d is not closed", data[last], line, column)
 }

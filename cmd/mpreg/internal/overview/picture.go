@@ -1,4 +1,4 @@
-package main
+package overview
 
 import (
 	"cmp"
@@ -12,8 +12,8 @@ import (
 	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
-// sort sorts nodes, functions and shards as --sort says. Nodes that need a look stay first.
-func (o *overview) sort(by string) {
+// Sort sorts nodes, functions and shards as --sort says. Nodes that need a look stay first.
+func (o *Overview) Sort(by string) {
 	figure := func(t *traffic) float64 {
 		switch by {
 		case "calls":
@@ -53,13 +53,13 @@ var (
 	stateStyles = map[string]screen.Style{"left": screen.Faint, "alive": screen.Green, "suspect": screen.Yellow, "dead": screen.Red}
 )
 
-// picture returns a summary, the problems, the nodes, and the functions or else the errors and shards of one.
-func (o *overview) picture(columns, rows int) []screen.Row {
+// Picture returns a summary, the problems, the nodes, and the functions or else the errors and shards of one.
+func (o *Overview) Picture(columns, rows int) []screen.Row {
 	states := make(map[string]int)
 	for i := range o.Nodes {
 		states[o.Nodes[i].State]++
 	}
-	about := cmp.Or(o.Function, (&status{Members: states}).members())
+	about := cmp.Or(o.Function, screen.MemberCounts(states))
 	picture := []screen.Row{{screen.Bold.Of(cmp.Or(o.Cluster, "mpreg")), screen.Plain.Of(fmt.Sprintf(" · %s · %s calls/s, %s errors/s · %s",
 		about, screen.Amount(o.Calls), screen.Amount(o.Failed), o.Time.Format(time.TimeOnly)))}}
 	sections := [][]screen.Row{o.problemRows(columns), o.nodeRows(columns), o.functionRows(columns)}
@@ -97,7 +97,7 @@ func shareRows(sections [][]screen.Row, left int, urgent bool) []int {
 	return heights
 }
 
-func (o *overview) problemRows(columns int) []screen.Row {
+func (o *Overview) problemRows(columns int) []screen.Row {
 	var rows []screen.Row
 	for i := range o.Problems {
 		rows = append(rows, o.Problems[i].rows(columns)...)
@@ -108,24 +108,12 @@ func (o *overview) problemRows(columns int) []screen.Row {
 	return rows
 }
 
-func (o *overview) withheldRow() screen.Row {
+func (o *Overview) withheldRow() screen.Row {
 	return screen.Row{screen.Faint.Of("error messages are missing: " + o.Withheld)}
 }
 
-// where lists the first few of some locs or nodes after a preposition, or returns "" if there are none.
-func where(preposition string, names []string) string {
-	const maxNames = 3
-	switch {
-	case len(names) == 0:
-		return ""
-	case len(names) > maxNames:
-		return fmt.Sprintf("%s %s and %d more", preposition, strings.Join(names[:maxNames], ", "), len(names)-maxNames)
-	}
-	return preposition + " " + strings.Join(names, ", ")
-}
-
 // nodeRows returns the nodes. For one function, those that a problem names come first.
-func (o *overview) nodeRows(columns int) []screen.Row {
+func (o *Overview) nodeRows(columns int) []screen.Row {
 	rows := []screen.Row{screen.Titles("NODE", "STATE", "REQUESTS", "CONNS", "CALLS/S", "ERRORS/S", "P50", "P99", "CPU", "MEMORY")}
 	if o.Function != "" {
 		rows[0][2], rows[0][3] = screen.Faint.Of("RUNNING"), screen.Faint.Of("OLDEST")
@@ -138,14 +126,14 @@ func (o *overview) nodeRows(columns int) []screen.Row {
 			load = n.backlog()
 		}
 		if n.Memory > 0 {
-			process = screen.Row{screen.Plain.Of(fmt.Sprintf("%.0f%%", 100*n.CPU)), screen.Plain.Of(byteSize(n.Memory))}
+			process = screen.Row{screen.Plain.Of(fmt.Sprintf("%.0f%%", 100*n.CPU)), screen.Plain.Of(screen.ByteSize(n.Memory))}
 		}
 		figures := slices.Concat(load, n.figures(), process)
 		if n.State != "alive" || n.Error != "" {
 			figures = slices.Repeat(screen.Row{screen.Faint.Of("-")}, len(figures))
 		}
 		r := append(screen.Row{screen.Bold.Of(n.Name), stateStyles[n.State].Of(n.State)}, figures...)
-		if o.Function != "" && !slices.ContainsFunc(o.Problems, func(p symptom) bool { return slices.Contains(p.Nodes, n.Name) }) {
+		if o.Function != "" && !slices.ContainsFunc(o.Problems, func(p Problem) bool { return slices.Contains(p.Nodes, n.Name) }) {
 			rest = append(rest, r)
 		} else {
 			rows = append(rows, r)
@@ -154,7 +142,7 @@ func (o *overview) nodeRows(columns int) []screen.Row {
 	return screen.Grid("llrrrrrrrr", append(rows, rest...), columns)
 }
 
-func (o *overview) functionRows(columns int) []screen.Row {
+func (o *Overview) functionRows(columns int) []screen.Row {
 	rows := []screen.Row{screen.Titles("FUNCTION", "LOCS", "NODES", "CALLS/S", "ERRORS/S", "P50", "P99", "RUNNING", "OLDEST")}
 	for _, f := range o.Functions {
 		nodes := screen.Plain.Of(strconv.Itoa(f.Nodes))
@@ -177,7 +165,7 @@ func listed(names []string, columns int) string {
 }
 
 // shardRows returns the shards of one function. Those that a problem names come first.
-func (o *overview) shardRows(columns int) []screen.Row {
+func (o *Overview) shardRows(columns int) []screen.Row {
 	named := make(map[string]bool)
 	for i := range o.Problems {
 		for _, loc := range o.Problems[i].Locs {
@@ -206,7 +194,7 @@ func (o *overview) shardRows(columns int) []screen.Row {
 }
 
 // errorRows returns the recent errors of one function, with each message on a line of its own.
-func (o *overview) errorRows() (rows []screen.Row) {
+func (o *Overview) errorRows() (rows []screen.Row) {
 	if o.Withheld != "" {
 		rows = append(rows, o.withheldRow())
 	}
@@ -215,7 +203,7 @@ func (o *overview) errorRows() (rows []screen.Row) {
 		if o.Time.Sub(e.Time) > 12*time.Hour {
 			layout = time.DateTime
 		}
-		r := screen.Row{screen.Faint.Of(e.Time.In(o.Time.Location()).Format(layout) + " "), screen.Red.Of(e.Name), screen.Plain.Of(where(" at", e.Locs) + " on " + e.Node)}
+		r := screen.Row{screen.Faint.Of(e.Time.In(o.Time.Location()).Format(layout) + " "), screen.Red.Of(e.Name), screen.Plain.Of(screen.Where(" at", e.Locs) + " on " + e.Node)}
 		if e.Count > 1 {
 			r = append(r, screen.Plain.Of(fmt.Sprintf(" ×%d", e.Count)))
 		}

@@ -1,4 +1,4 @@
-package main
+package waterfall
 
 import (
 	"cmp"
@@ -14,9 +14,9 @@ import (
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
-// waterfall shows the commands of a request on a common time line, while they run. Its methods may be called
+// Chart shows the commands of a request on a common time line, while they run. Its methods may be called
 // concurrently.
-type waterfall struct {
+type Chart struct {
 	mu     sync.Mutex
 	latest []mpreg.Event     // of each command that is running or may be shown
 	index  map[string]int    // in latest, by command
@@ -31,8 +31,8 @@ type waterfall struct {
 // keptCommands is how many ended commands survive a prune. It exceeds the height of a terminal.
 const keptCommands = 500
 
-// note takes an event of the request.
-func (w *waterfall) note(e mpreg.Event) {
+// Note takes an event of the request.
+func (w *Chart) Note(e mpreg.Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.index == nil {
@@ -57,7 +57,7 @@ func (w *waterfall) note(e mpreg.Event) {
 
 // prune replaces the ended commands that cannot be shown with counts, so that a picture costs the same
 // however many elements a fan-out has.
-func (w *waterfall) prune() {
+func (w *Chart) prune() {
 	slices.SortFunc(w.latest, byNotability)
 	clear(w.index)
 	kept, ended := w.latest[:0], 0
@@ -74,22 +74,22 @@ func (w *waterfall) prune() {
 	w.latest, w.kept = kept, len(kept)
 }
 
-// name takes the names of nodes.
-func (w *waterfall) name(names map[string]string) {
+// Name takes the names of nodes.
+func (w *Chart) Name(names map[string]string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.names = names
 }
 
-// end notes that the request is over. Commands that have not ended were canceled.
-func (w *waterfall) end(now time.Time) {
+// End notes that the request is over. Commands that have not ended were canceled.
+func (w *Chart) End(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.ended = now
 }
 
-// show draws the waterfall until stop is called. The last picture stays.
-func (w *waterfall) show(d *screen.Display) (stop func()) {
+// Show draws the waterfall until stop is called. The last picture stays.
+func (w *Chart) Show(d *screen.Display) (stop func()) {
 	draw := func() {
 		columns, rows := d.Size()
 		d.Draw(w.picture(time.Now(), columns, rows-1))
@@ -97,8 +97,14 @@ func (w *waterfall) show(d *screen.Display) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var drawing sync.WaitGroup
 	drawing.Go(func() {
-		for ticks := time.Tick(100 * time.Millisecond); tick(ctx, ticks); {
-			draw()
+		ticks := time.Tick(100 * time.Millisecond)
+		for {
+			select {
+			case <-ticks:
+				draw()
+			case <-ctx.Done():
+				return
+			}
 		}
 	})
 	return func() {
@@ -112,7 +118,7 @@ func (w *waterfall) show(d *screen.Display) (stop func()) {
 func startOf(e mpreg.Event) time.Time { return e.Time.Add(-e.Duration) }
 
 // picture returns a row for each command that fits, and a summary. It is empty before a command has started.
-func (w *waterfall) picture(now time.Time, columns, rows int) []screen.Row {
+func (w *Chart) picture(now time.Time, columns, rows int) []screen.Row {
 	w.mu.Lock()
 	steps, names, ended := slices.Clone(w.latest), w.names, w.ended
 	start, whole, counts := w.first, max(w.last.Sub(w.first), 1), maps.Clone(w.pruned)
@@ -136,7 +142,7 @@ func (w *waterfall) picture(now time.Time, columns, rows int) []screen.Row {
 	shown := notable(steps, max(rows-2, 1))
 	lines := []screen.Row{screen.Titles("COMMAND", "FUNCTION", "NODE", "", "TIME", "RESULT")}
 	for _, e := range shown {
-		result, colour := screen.Plain.Of(byteSize(int64(e.Bytes))), screen.Cyan
+		result, colour := screen.Plain.Of(screen.ByteSize(int64(e.Bytes))), screen.Cyan
 		switch e.Kind {
 		case mpreg.CommandStarted:
 			result, colour = screen.Yellow.Of(unfinished), screen.Yellow

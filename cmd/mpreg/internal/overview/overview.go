@@ -1,4 +1,4 @@
-package main
+package overview
 
 import (
 	"cmp"
@@ -8,16 +8,17 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 )
 
-// overview is the cluster, or one function, and what it did since the previous sample.
-type overview struct {
+// Overview is the cluster, or one function, and what it did since the previous sample.
+type Overview struct {
 	Time      time.Time                `json:"time"`
 	Cluster   string                   `json:"cluster_id"`
 	Function  string                   `json:"function,omitempty"` // if only this one is shown
-	Problems  []symptom                `json:"problems"`
+	Problems  []Problem                `json:"problems"`
 	Nodes     []nodeLoad               `json:"nodes"`
 	Functions []*functionLoad          `json:"functions"`
 	Recent    []*diagnosis.RecentError `json:"recent_errors"`
@@ -53,7 +54,7 @@ type functionLoad struct {
 	LostMS   float64         `json:"lost_ms,omitempty"`
 	Shards   []*functionLoad `json:"shards,omitempty"`
 
-	sum       diagnosis.Figures
+	Sum       diagnosis.Figures
 	loss      diagnosis.Loss
 	providers []*mpreg.Member
 	byShard   loads
@@ -75,7 +76,7 @@ func (l loads) add(entries []diagnosis.Entry) {
 	for i := range entries {
 		e := &entries[i]
 		f := l.at(e.Function, e.Locs)
-		f.sum.Add(&e.Figures)
+		f.Sum.Add(&e.Figures)
 		f.loss = f.loss.Merge(e.Loss)
 		f.byShard.add(e.Shards)
 	}
@@ -87,14 +88,14 @@ func (l loads) finish(complete bool) []*functionLoad {
 	for _, key := range slices.Sorted(maps.Keys(l)) {
 		f := l[key]
 		if !complete {
-			f.sum.EstimateErrors()
+			f.Sum.EstimateErrors()
 		}
 		for _, shard := range f.byShard {
 			shard.providers = f.providersOf(shard)
 		}
 		f.Nodes = len(f.providers)
-		f.traffic = callsOf(&f.sum)
-		f.Lost, f.LostNode, f.LostMS = f.loss.Cause, f.loss.Node, milliseconds(f.loss.Age)
+		f.traffic = callsOf(&f.Sum)
+		f.Lost, f.LostNode, f.LostMS = f.loss.Cause, f.loss.Node, screen.Milliseconds(f.loss.Age)
 		f.Shards = f.byShard.finish(complete)
 		list = append(list, f)
 	}
@@ -123,21 +124,21 @@ func (f *functionLoad) isIdle() bool {
 	return !lost && f.Nodes == 0 && f.Calls == 0 && f.Running == 0
 }
 
-// look samples the cluster. A node that does not respond is no error: its row says so.
-func look(ctx context.Context, s *survey.Survey) (*overview, error) {
+// Take samples the cluster. A node that does not respond is no error: its row says so.
+func Take(ctx context.Context, s *survey.Survey) (*Overview, error) {
 	sample, err := s.Sample(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return overviewOf(s.Latest(sample), symptomsOf(sample), s.Function), nil
+	return overviewOf(s.Latest(sample), ProblemsOf(sample), s.Function), nil
 }
 
 // overviewOf lays out a sample, which is of one function unless that is empty.
-func overviewOf(sample *diagnosis.Sample, problems []symptom, function string) *overview {
-	o := &overview{Time: sample.Time, Function: function, Problems: problems, Nodes: []nodeLoad{}, Recent: sample.RecentErrors()}
+func overviewOf(sample *diagnosis.Sample, problems []Problem, function string) *Overview {
+	o := &Overview{Time: sample.Time, Function: function, Problems: problems, Nodes: []nodeLoad{}, Recent: sample.RecentErrors()}
 	registrations := make(loads)
 	for i := range sample.Nodes {
-		if n := &sample.Nodes[i]; n.Member.State == mpreg.MemberLeft || !sample.Replaced(n) {
+		if n := &sample.Nodes[i]; !sample.Replaced(n) {
 			o.addNode(n, registrations)
 		}
 	}
@@ -147,14 +148,20 @@ func overviewOf(sample *diagnosis.Sample, problems []symptom, function string) *
 	}
 	var all diagnosis.Figures
 	for _, f := range o.Functions {
-		all.Add(&f.sum)
+		all.Add(&f.Sum)
 	}
 	o.traffic = callsOf(&all)
 	return o
 }
 
+// IsEmpty reports whether o has no function, no error, and no node in trouble that may have some.
+func (o *Overview) IsEmpty() bool {
+	troubled := func(n nodeLoad) bool { return n.urgency() > alive }
+	return len(o.Functions)+len(o.Recent) == 0 && !slices.ContainsFunc(o.Nodes, troubled)
+}
+
 // addNode adds a node's row, and adds its figures to the registrations.
-func (o *overview) addNode(n *diagnosis.Node, registrations loads) {
+func (o *Overview) addNode(n *diagnosis.Node, registrations loads) {
 	o.Cluster = cmp.Or(o.Cluster, n.Status.Cluster)
 	o.Withheld = cmp.Or(o.Withheld, n.ErrorsMissing)
 	provides := n.Live() && len(n.Member.Functions) > 0

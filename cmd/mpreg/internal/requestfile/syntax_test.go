@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import (
 	"encoding/json"
@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/mpreg/mpreg/internal/nearest" //nolint:depguard // suggests names as a node does
 )
 
 // The fields of a request and its commands, as in docs/protocol/json.md. Fields that
@@ -21,11 +23,11 @@ var (
 	}
 )
 
-// unknownFields lists the fields of a request that have no effect. Nodes ignore
+// UnknownFields lists the fields of a request that have no effect. Nodes ignore
 // unknown fields, as newer clients may send them. But a field in a file may be
 // a typing error.
-func unknownFields(data []byte) []unknownField {
-	request := object(body(data))
+func UnknownFields(data []byte) []UnknownField {
+	request := object(Body(data))
 	var commands []map[string]json.RawMessage
 	_ = json.Unmarshal(request["cmds"], &commands) // it was parsed before
 	list := unknown(request, requestFields, "")
@@ -35,8 +37,8 @@ func unknownFields(data []byte) []unknownField {
 	return list
 }
 
-// body returns the request itself, which older clients have in a member rpc.
-func body(data []byte) []byte {
+// Body returns the request itself, which older clients have in a member rpc.
+func Body(data []byte) []byte {
 	request := object(data)
 	if older, ok := request["rpc"]; ok && request["cmds"] == nil {
 		return older
@@ -49,7 +51,7 @@ func object(data []byte) (fields map[string]json.RawMessage) {
 	return fields
 }
 
-func unknown(fields map[string]json.RawMessage, known []string, at string) []unknownField {
+func unknown(fields map[string]json.RawMessage, known []string, at string) []UnknownField {
 	has := func(name string) bool {
 		for other := range fields {
 			if strings.EqualFold(name, other) {
@@ -59,26 +61,26 @@ func unknown(fields map[string]json.RawMessage, known []string, at string) []unk
 		return false
 	}
 	missing := slices.DeleteFunc(slices.Clone(known), has)
-	var list []unknownField
+	var list []UnknownField
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		same := func(other string) bool { return strings.EqualFold(name, other) }
 		if !slices.ContainsFunc(known, same) {
-			list = append(list, unknownField{at, name, meantField(name, missing)})
+			list = append(list, UnknownField{at, name, meantField(name, missing)})
 		}
 	}
 	return list
 }
 
-// unknownField is a field of a request that has no effect.
-type unknownField struct {
+// UnknownField is a field of a request that has no effect.
+type UnknownField struct {
 	at, name string // at is the place of its object, such as "cmds[0]."
 	meant    string // the field of the same object that the name most likely means, or ""
 }
 
-func (f unknownField) String() string { return fmt.Sprintf("%q", f.at+f.name) }
+func (f UnknownField) String() string { return fmt.Sprintf("%q", f.at+f.name) }
 
-// question asks whether another field was meant, if there is one that is like it.
-func (f unknownField) question() string {
+// Question asks whether another field was meant, if there is one that is like it.
+func (f UnknownField) Question() string {
 	if f.meant == "" {
 		return ""
 	}
@@ -88,7 +90,7 @@ func (f unknownField) question() string {
 // meantField returns the field that a name most likely means, or "". Many fields have
 // short names, such as fun and cmds, and people write the whole word.
 func meantField(name string, fields []string) string {
-	if near := nearest(name, fields); near != "" {
+	if near := nearest.Name(name, fields); near != "" {
 		return near
 	}
 	for _, field := range fields {

@@ -1,4 +1,4 @@
-package main
+package baseline
 
 import (
 	"context"
@@ -6,11 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
 
-// compare returns the breaking changes in a cluster, each once with the nodes that have it.
-func (b baseline) compare(ctx context.Context, reports []contract.Report) ([]problem, error) {
+// Compare returns the breaking changes in a cluster, each once with the nodes that have it.
+func (b Baseline) Compare(ctx context.Context, reports []contract.Report) ([]Problem, error) {
 	providers := make(map[string][]*provider)
 	for _, r := range reports {
 		for i, f := range r.Functions {
@@ -21,7 +22,7 @@ func (b baseline) compare(ctx context.Context, reports []contract.Report) ([]pro
 			providers[f.Name] = append(providers[f.Name], p)
 		}
 	}
-	var list []problem
+	var list []Problem
 	var cache contract.Cache
 	index := make(map[string]int) // in list, by the text without the nodes
 	for _, name := range slices.Sorted(maps.Keys(b)) {
@@ -45,12 +46,12 @@ func (b baseline) compare(ctx context.Context, reports []contract.Report) ([]pro
 
 // compareFunction checks that each entry of one function still has a provider, and that each
 // provider suits the callers that can reach it. It returns nil once ctx has ended.
-func compareFunction(ctx context.Context, cache *contract.Cache, entries []*entry, providers []*provider) []problem {
+func compareFunction(ctx context.Context, cache *contract.Cache, entries []*entry, providers []*provider) []Problem {
 	if len(providers) == 0 {
-		return []problem{{Function: entries[0].Name, Message: "no node provides the function"}}
+		return []Problem{{Function: entries[0].Name, Message: "no node provides the function"}}
 	}
 	saved, running := newEntryIndex(entries), newProviderIndex(providers)
-	var list []problem
+	var list []Problem
 	for _, e := range entries {
 		if ctx.Err() != nil {
 			return nil
@@ -62,7 +63,7 @@ func compareFunction(ctx context.Context, cache *contract.Cache, entries []*entr
 		}
 		serving := running.serving(locs)
 		if len(serving) == 0 {
-			list = append(list, problem{Function: e.Name, Locs: locs, Message: "no node provides the function with these locs"})
+			list = append(list, Problem{Function: e.Name, Locs: locs, Message: "no node provides the function with these locs"})
 		}
 		for _, p := range serving { // they have taken over its calls
 			list = append(list, p.compare(cache, saved.exact[key].entries)...)
@@ -94,7 +95,7 @@ func (p *provider) allLocs() []string {
 
 // compare checks p against entries that have the same locs. If their nodes differed when they were
 // saved, callers had to suit all of them, so it is enough to match one.
-func (p *provider) compare(cache *contract.Cache, entries []*entry) []problem {
+func (p *provider) compare(cache *contract.Cache, entries []*entry) []Problem {
 	if p.description == nil {
 		return nil // reported as unchecked
 	}
@@ -107,9 +108,9 @@ func (p *provider) compare(cache *contract.Cache, entries []*entry) []problem {
 			break
 		}
 	}
-	var list []problem
+	var list []Problem
 	for _, d := range fewest {
-		list = append(list, problem{p.Registration.Name, p.Locs, []string{p.Member.Name}, d.Field, d.Problem})
+		list = append(list, Problem{p.Registration.Name, p.Locs, []string{p.Member.Name}, d.Field, d.Problem})
 	}
 	return list
 }
@@ -230,8 +231,8 @@ func (ix *entryIndex) predecessors(p *provider, running *providerIndex) []*entry
 	return best.entries
 }
 
-// A problem is a breaking change, or a node that could not be checked.
-type problem struct {
+// A Problem is a breaking change, or a node that could not be checked.
+type Problem struct {
 	Function string   `json:"function,omitempty"`
 	Locs     []string `json:"locs,omitempty"`
 	Nodes    []string `json:"nodes,omitempty"`
@@ -239,8 +240,8 @@ type problem struct {
 	Message  string   `json:"message"`
 }
 
-func (p problem) String() string {
-	subject := offer{Name: p.Function, Locs: p.Locs}.String()
+func (p Problem) String() string {
+	subject := screen.Registration(p.Function, p.Locs)
 	if len(p.Nodes) > 0 {
 		on := " on node "
 		if len(p.Nodes) > 1 {

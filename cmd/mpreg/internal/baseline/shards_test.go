@@ -1,4 +1,4 @@
-package main
+package baseline
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // a baseline is made of its types
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
@@ -32,15 +33,15 @@ func shardReports(n, fields int, locs ...string) []contract.Report {
 func checkShards(tb testing.TB, n, fields int, locs ...string) func() {
 	before, after := shardReports(n, fields), shardReports(n, fields, locs...)
 	return func() {
-		data, err := formatBaseline(tb.Context(), before)
+		data, err := Format(tb.Context(), before)
 		if err != nil {
 			tb.Fatal(err)
 		}
-		saved, err := parseBaseline(tb.Context(), data)
+		saved, err := Parse(tb.Context(), data)
 		if err != nil {
 			tb.Fatal(err)
 		}
-		if problems, err := saved.compare(tb.Context(), after); len(problems) > 0 || err != nil {
+		if problems, err := saved.Compare(tb.Context(), after); len(problems) > 0 || err != nil {
 			tb.Fatalf("compare = %v, %v; want no problems", problems, err)
 		}
 	}
@@ -66,15 +67,15 @@ func TestCheckParsesEachTypeOnce(t *testing.T) {
 
 func TestBaselineStopsWithContext(t *testing.T) {
 	reports := shardReports(2, 1)
-	data, err := formatBaseline(t.Context(), reports)
-	must(t, err)
-	saved, err := parseBaseline(t.Context(), data)
-	must(t, err)
+	data, err := Format(t.Context(), reports)
+	testkit.Must(t, err)
+	saved, err := Parse(t.Context(), data)
+	testkit.Must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, formatErr := formatBaseline(ctx, reports)
-	_, parseErr := parseBaseline(ctx, data)
-	_, compareErr := saved.compare(ctx, reports)
+	_, formatErr := Format(ctx, reports)
+	_, parseErr := Parse(ctx, data)
+	_, compareErr := saved.Compare(ctx, reports)
 	for _, err := range []error{formatErr, parseErr, compareErr} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("format, parse, compare = %v, %v, %v; want all canceled", formatErr, parseErr, compareErr)

@@ -1,4 +1,4 @@
-package main
+package overview
 
 import (
 	"cmp"
@@ -8,8 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/diagnosis"
 )
 
-// A symptom is a [diagnosis.Problem] as mpreg top and mpreg doctor print it.
-type symptom struct {
+// A Problem is a [diagnosis.Problem] as mpreg top and mpreg doctor print it.
+type Problem struct {
 	Kind     string   `json:"kind"`
 	Severity string   `json:"severity"`
 	Function string   `json:"function,omitempty"`
@@ -19,7 +19,7 @@ type symptom struct {
 	Text     string   `json:"text"`              // the title and the details
 	Message  string   `json:"message,omitempty"` // of the latest error
 
-	detail string
+	Detail string `json:"-"`
 }
 
 // kindNames has the kinds in JSON, where they differ. Scripts rely on the released ones, which are coarser than those of the rules.
@@ -34,12 +34,13 @@ var kindNames = map[diagnosis.Kind]string{
 
 var severityStyles = map[string]screen.Style{"critical": screen.Red, "warning": screen.Yellow, "recent": screen.Faint}
 
-func symptomsOf(sample *diagnosis.Sample) []symptom {
-	list := []symptom{}
+// ProblemsOf diagnoses a sample.
+func ProblemsOf(sample *diagnosis.Sample) []Problem {
+	list := []Problem{}
 	for _, found := range diagnosis.Diagnose(sample) {
-		p := symptom{
+		p := Problem{
 			Kind: cmp.Or(kindNames[found.Kind], string(found.Kind)), Severity: found.Severity(), Function: found.Function, Nodes: found.Nodes,
-			Title: found.Title, Text: found.Title + ". " + found.Detail, Message: found.Message, detail: found.Detail,
+			Title: found.Title, Text: found.Title + ". " + found.Detail, Message: found.Message, Detail: found.Detail,
 		}
 		if p.Kind == "errors" {
 			p.Function = cmp.Or(p.Function, "(unknown)")
@@ -55,10 +56,10 @@ func symptomsOf(sample *diagnosis.Sample) []symptom {
 }
 
 // rows returns the title, and the details and the message below it.
-func (p *symptom) rows(columns int) []screen.Row {
+func (p *Problem) rows(columns int) []screen.Row {
 	const indent = "  "
 	rows := []screen.Row{{severityStyles[p.Severity].Of(p.Severity + ": "), screen.Bold.Of(p.Title)}}
-	for _, line := range wrapWords(p.detail, columns-len(indent)) {
+	for _, line := range wrapWords(p.Detail, columns-len(indent)) {
 		rows = append(rows, screen.Row{screen.Plain.Of(indent + line)})
 	}
 	if p.Message != "" {

@@ -1,4 +1,4 @@
-package main
+package schema
 
 import (
 	"encoding/json"
@@ -17,9 +17,9 @@ type limits struct {
 	MaxProperties json.Number `json:"maxProperties"`
 }
 
-// rules describes the limits that validation puts on a value, each after a comma. The range of an integer type
+// Rules describes the limits that validation puts on a value, each after a comma. The range of an integer type
 // and the length of an array are not among them.
-func (s *schema) rules() string {
+func (s *Schema) Rules() string {
 	stated := s.limits
 	stated.Minimum = ""
 	stated.Maximum = ""
@@ -49,7 +49,7 @@ func (s *schema) rules() string {
 }
 
 // alternatives describes the rules of which one must hold. It returns "" if one of them is no rule.
-func (s *schema) alternatives() string {
+func (s *Schema) alternatives() string {
 	var list []string
 	for _, rule := range s.AnyOf {
 		switch {

@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import (
 	"encoding/json"
@@ -20,10 +20,10 @@ type graph struct {
 	} `json:"cmds"`
 }
 
-// startsWith reports whether no command of a request can run before the named one has
+// StartsWith reports whether no command of a request can run before the named one has
 // ended, because all others use its result, perhaps through further commands. It is false for
 // an element of a fan-out, because older nodes do not say whether its other elements have run.
-func startsWith(request []byte, name string) bool {
+func StartsWith(request []byte, name string) bool {
 	var g graph
 	if json.Unmarshal(request, &g) != nil || len(g.Commands) == 0 || g.mayBeElement(name) {
 		return false

@@ -1,4 +1,4 @@
-package main
+package requestfile
 
 import "testing"
 
@@ -19,7 +19,7 @@ func TestStartsWith(t *testing.T) {
 		`{"refs":"strict","cmds":[{"name":"a"},{"name":"b","args":["a"]}]}`:                                        false,
 		`{"refs":"strict","cmds":[{"name":"a","at_each":["x"]},{"name":"b","refs":{"/key":["a"]}}]}`:               true,
 	} {
-		if got := startsWith([]byte(request), "a"); got != want {
+		if got := StartsWith([]byte(request), "a"); got != want {
 			t.Errorf("%s: %t, want %t", request, got, want)
 		}
 	}

@@ -1,7 +1,6 @@
-package main
+package waterfall
 
 import (
-	"io"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,29 +12,13 @@ import (
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 )
 
-func displayIn(w io.Writer) *screen.Display {
-	return &screen.Display{W: w, Size: func() (int, int) { return 80, 24 }}
-}
-
-// TestDisplay: a picture replaces the one before, and no line of it wraps.
-func TestDisplay(t *testing.T) {
-	var out strings.Builder
-	d := screen.Display{W: &out, Colour: true, Size: func() (int, int) { return 5, 24 }}
-	d.Draw([]screen.Row{nil, nil})
-	out.Reset()
-	d.Draw([]screen.Row{{screen.Red.Of("日本語"), screen.Plain.Of("x")}})
-	if got, want := out.String(), "\r\x1b[2A\x1b[2K\x1b[31m日本…\x1b[0m\r\n\x1b[J"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-}
-
 func TestWaterfall(t *testing.T) {
-	var w waterfall
+	var w Chart
 	at := func(ms int) time.Time { return time.UnixMilli(int64(ms)) }
 	note := func(name string, kind mpreg.EventKind, from, to int) {
-		w.note(mpreg.Event{Kind: kind, Command: name, Function: "f", NodeID: "1", Time: at(to), Duration: at(to).Sub(at(from)), Bytes: 2048})
+		w.Note(mpreg.Event{Kind: kind, Command: name, Function: "f", NodeID: "1", Time: at(to), Duration: at(to).Sub(at(from)), Bytes: 2048})
 	}
-	w.name(map[string]string{"1": "anna"})
+	w.Name(map[string]string{"1": "anna"})
 	note("load", mpreg.CommandStarted, 0, 0)
 	note("load", mpreg.CommandFinished, 0, 100)
 	note("train", mpreg.CommandStarted, 100, 100)
@@ -48,35 +31,20 @@ check    f         anna                  ▆                 1.0ms   failed
 	if diff := cmp.Diff(want, screen.PlainPicture(w.picture(at(400), 80, 24))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	w.end(at(201))
+	w.End(at(201))
 	if got := screen.PlainPicture(w.picture(at(400), 1, 3)); !strings.Contains(got, "\ncheck ") || !strings.HasSuffix(got, "\n201ms: 1 finished, 1 failed, 1 canceled, 2 not shown") {
 		t.Errorf("after the end, in three rows:\n%s", got)
-	}
-}
-
-// TestRunOnTerminal: the waterfall is for people, and stays out of the results.
-func TestRunOnTerminal(t *testing.T) {
-	url := startNode(t, nil)
-	for flag, shows := range map[string]bool{"--output=text": true, "--output=json": false, "--quiet": false} {
-		var out, drawn strings.Builder
-		in := strings.NewReader(`{"cmds":[{"name":"a","fun":"echo","args":[1]},{"name":"b","fun":"echo","args":["a"]}]}`)
-		status := run(t.Context(), []string{"run", "-", "--url", url, flag}, stdio{in: in, out: &out, err: &drawn, errDisplay: displayIn(&drawn)})
-		text := drawn.String()
-		if status != exitOK || strings.Join(strings.Fields(out.String()), "") != `{"b":1}` ||
-			strings.Contains(text, "node-1") != shows || strings.Contains(text, "2 finished") != shows {
-			t.Errorf("%s: status %d, %q and %q", flag, status, &out, text)
-		}
 	}
 }
 
 // TestWaterfallOfWideFanOut checks that the state stays bounded, and that the picture still counts every
 // element and shows the notable ones.
 func TestWaterfallOfWideFanOut(t *testing.T) {
-	var w waterfall
+	var w Chart
 	note := func(name string, kind mpreg.EventKind, from, took int) {
 		start, d := time.UnixMilli(int64(from)), time.Duration(took)*time.Millisecond
-		w.note(mpreg.Event{Kind: mpreg.CommandStarted, Command: name, Function: "f", Time: start})
-		w.note(mpreg.Event{Kind: kind, Command: name, Function: "f", Time: start.Add(d), Duration: d})
+		w.Note(mpreg.Event{Kind: mpreg.CommandStarted, Command: name, Function: "f", Time: start})
+		w.Note(mpreg.Event{Kind: kind, Command: name, Function: "f", Time: start.Add(d), Duration: d})
 	}
 	note("first", mpreg.CommandFinished, 0, 0)
 	note("running", mpreg.CommandStarted, 1000, 0)

@@ -1,0 +1,52 @@
+package requestfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/mpreg/mpreg"
+)
+
+// Parse reads a request from a file. Its error says where the JSON is
+// malformed.
+func Parse(file string, data []byte) (*mpreg.Request, error) {
+	malformed := func(where, format string, args ...any) error {
+		e := mpreg.Errorf(mpreg.InvalidRequest, "%s: "+format, append([]any{where}, args...)...)
+		e.Executed = mpreg.ExecutedNo
+		return e
+	}
+	if len(bytes.TrimSpace(data)) == 0 {
+		return nil, malformed(file, "empty input; expected a request such as %s", requestExample)
+	}
+	var whole json.RawMessage
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(data, &whole)); ok {
+		line, column := Position(data, int(syntax.Offset))
+		return nil, malformed(fmt.Sprintf("%s:%d:%d", file, line, column), "malformed JSON: %s", syntaxAdvice(data, syntax))
+	}
+	request, err := mpreg.ParseRequest(data)
+	if e, ok := errors.AsType[*mpreg.Error](err); ok {
+		for _, field := range UnknownFields(data) {
+			switch {
+			case field.meant == "":
+			case strings.Contains(e.Message, fmt.Sprintf("%q", field.at+field.meant)): // it is missing
+				e.Message += fmt.Sprintf("; found unknown field %s%s", field, field.Question())
+			case strings.HasPrefix(e.Message, "unknown ") && strings.Contains(e.Message, fmt.Sprintf("field %q:", field.name)): // in strict mode
+				e.Message += fmt.Sprintf("; did you mean %q?", field.meant)
+				return nil, err
+			}
+		}
+	}
+	return request, err
+}
+
+// Position returns the line and the column, in characters, of the last of the
+// first n bytes. Both begin at 1.
+func Position(data []byte, n int) (line, column int) {
+	before := data[:max(0, min(n, len(data))-1)]
+	begin := bytes.LastIndexByte(before, '\n') + 1
+	return 1 + bytes.Count(before, []byte("\n")), 1 + utf8.RuneCount(before[begin:])
+}
