@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -44,11 +45,31 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	mux.Handle("/mpreg", node.HTTP()) // WebSocket clients do not follow a redirect to /mpreg/
 	mux.Handle("/mpreg/", node.HTTP())
 	web := &http.Server{
-		Handler:           mux,
+		Handler:           closeConnectionsBeforeDrain(node, mux),
 		ReadHeaderTimeout: 10 * time.Second,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 	return &service{listener: l, web: web, node: node}, nil
+}
+
+// closeConnectionsBeforeDrain gives clients a second to stop reusing their
+// connections. Shutdown closes idle ones, on which a client may just be sending.
+func closeConnectionsBeforeDrain(node *mpreg.Server, next http.Handler) http.Handler {
+	var stopping atomic.Bool
+	node.BeforeDrain(func(ctx context.Context) error {
+		stopping.Store(true)
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+		return nil
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if stopping.Load() {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // serve runs the service until ctx is canceled, then shuts it down gracefully.

@@ -16,7 +16,7 @@ func (c *counters) takeOver(ctx context.Context, id int) (complete bool) {
 	ctx = context.WithoutCancel(ctx) // the counts would be lost with a canceled call
 	complete = true
 	for reply, err := range mpreg.CallAll[map[string]int](ctx, c.node.Client(), "shard.take", id, c.node.ID()) {
-		// The survivor of two cannot tell a crash from a partition, and would wait forever.
+		// The first node, or one whose last peer has crashed, is isolated and would wait forever.
 		alone := reply.Node == "" && c.node.Status().Isolated
 		complete = complete && (err == nil || alone)
 		if reply.Value != nil && s.counts == nil {
