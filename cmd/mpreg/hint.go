@@ -187,8 +187,6 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return "the node does not use TLS; use a ws:// URL"
 	case strings.Contains(said, "HTTP 400") && strings.Contains(said, "HTTPS"): // as Go's servers and nginx say it
 		return "the node uses TLS; use a wss:// URL"
-	case strings.Contains(said, "HTTP 404"):
-		return "if the node is mounted in another server, add its path to the URL, as in ws://HOST:PORT/rpc"
 	case e.Details["required_shards"] != nil:
 		return f.target.commandLine("peers") + " lists the nodes, their states and their functions"
 	case f.target.Node != "" && (strings.Contains(said, "it is dead") || strings.Contains(said, "it has left the cluster")):

@@ -58,8 +58,6 @@ func TestHint(t *testing.T) {
 		{"draining", plain, false, mpreg.Error{Code: mpreg.Unavailable, Node: "n", Executed: no}, again},
 		{"draining, of a graph", plain, true, mpreg.Error{Code: mpreg.Unavailable, Node: "n", Executed: no}, again},
 		{"no websocket there", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: no}, ""},
-		{"no mount path", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: no, Message: "handshake failed: HTTP 404 Not Found"},
-			"if the node is mounted in another server, add its path to the URL, as in ws://HOST:PORT/rpc"},
 		{"http of a TLS node", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: no,
 			Message: `no websocket there: HTTP 400 Bad Request: "Client sent an HTTP request to an HTTPS server."`}, "the node uses TLS; use a wss:// URL"},
 		{"link lost", plain, false, mpreg.Error{Code: mpreg.Unavailable, Executed: maybe}, ""},

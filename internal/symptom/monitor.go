@@ -145,8 +145,12 @@ func down(subject, summary, cause string) finding {
 
 // connections finds what keeps the node from being a full member of its cluster.
 func (m *Monitor) connections() (list []finding) {
-	for _, f := range m.Cluster.FailingDials() {
-		list = append(list, down("connection to "+f.Peer, "Connections to "+f.Peer+" fail", f.Cause))
+	for _, dial := range m.Cluster.FailingDials() {
+		f := down("connection to "+dial.Peer, "Connections to "+dial.Peer+" fail", dial.Cause)
+		if m.Cluster.Isolated() { // this is more than the restart of one peer
+			f.delay = 0
+		}
+		list = append(list, f)
 	}
 	if reason := m.Web.NotReadyReason(); reason != "" {
 		list = append(list, down("readiness", "The readiness check fails", reason))

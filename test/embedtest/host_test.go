@@ -231,3 +231,13 @@ func TestClientFromEnv(t *testing.T) {
 		t.Errorf("an invalid URL: %v", err)
 	}
 }
+
+func TestMissingMountPathIsExplained(t *testing.T) {
+	host := httptest.NewServer(http.NotFoundHandler())
+	defer host.Close()
+	client := mpreg.NewClient("ws://" + host.Listener.Addr().String())
+	defer client.Close()
+	if _, err := client.Call(t.Context(), "echo", 1); err == nil || !strings.Contains(err.Error(), "add its path to the URL") {
+		t.Errorf("got %v, want a hint at the mount path", err)
+	}
+}
