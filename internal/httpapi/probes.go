@@ -28,11 +28,8 @@ func (h *Handler) NotReadyReason() string {
 	case h.node.Reached(nodestate.LameDuck):
 		return "node is draining"
 	}
-	if reason := h.cluster.JoinRejection(); reason != "" {
-		return "node cannot join its cluster: " + reason
-	}
-	if !h.cluster.Joined() {
-		return "node has not joined its cluster yet"
+	if e := h.cluster.JoinError(); e != nil {
+		return e.Message
 	}
 	if h.loading() {
 		return "supervised workers have not registered their functions yet"

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -278,4 +281,55 @@ func ownersOf(t *testing.T, s *mpreg.Server, key, n int) []mpreg.Provider {
 	list, err := s.Owners(t.Context(), "where", strconv.Itoa(key), n)
 	testkit.Must(t, err)
 	return list
+}
+
+// TestNodeOwnsNoKeyUntilItHasJoined starts a node whose dials fail at once for some time.
+func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
+	for name, outage := range map[string]time.Duration{"joins late": time.Second, "stays alone": time.Hour} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, 3, where(mpreg.Sharded()))
+				began := time.Now()
+				late := startOutside(t, c, mpreg.Config{}, func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if time.Since(began) < outage {
+						return nil, syscall.ECONNREFUSED
+					}
+					return c.Dial(ctx, network, addr)
+				})
+				if got := late.Status().Symptoms; len(got) != 1 || !strings.Contains(got[0].Cause, "refused") {
+					t.Errorf("got the symptoms %+v, want the seed's error", got)
+				}
+				first := place(t, late.Client())
+				testkit.Pass(time.Minute)
+				if settled := place(t, late.Client()); first != settled {
+					t.Errorf("the first calls ran on %v, want %v", first, settled)
+				}
+			})
+		})
+	}
+}
+
+func TestRejectedNodeOwnsNoKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, where(mpreg.Sharded()))
+		stranger := startOutside(t, c, mpreg.Config{ClusterID: "other"}, c.Dial)
+		for range 2 {
+			_, err := stranger.Client().With(mpreg.Key(1)).Call(t.Context(), "where")
+			wantRejection(t, "a call on a rejected node", err, mpreg.Unavailable)
+			testkit.Pass(time.Minute)
+		}
+	})
+}
+
+// startOutside starts a provider of the sharded "where" that has a node of c as its seed.
+func startOutside(t *testing.T, c *mpregtest.Cluster, cfg mpreg.Config, dial func(context.Context, string, string) (net.Conn, error)) *mpreg.Server {
+	cfg.Name = "outside"
+	cfg.Peers = []string{c.Node(0).URL()}
+	s, err := mpreg.NewServer(cfg, mpreg.WithMount("ws://outside:6747"), mpreg.WithDialer(dial), mpreg.WithLogger(testkit.Quiet))
+	testkit.Must(t, err)
+	testkit.Must(t, where(mpreg.Sharded())(0, s))
+	stopped := testkit.Later(func() (any, error) { return nil, s.Serve(t.Context()) })
+	t.Cleanup(func() { testkit.Must(t, (<-stopped).Err) })
+	testkit.Pass(500 * time.Millisecond)
+	return s
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/cluster"
 	"github.com/mpreg/mpreg/internal/engine/balancer"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -17,9 +18,10 @@ var errCatalogsPending error = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
 // noTarget handles routing's error. known is the catalog version from before the lookup.
 func (t *Task) noTarget(err error, known uint64) step {
 	members := t.request.dispatcher.Cluster
+	joining := err == cluster.ErrNotJoined //nolint:errorlint // the picker does not wrap it
 	switch {
 	case t.call.query.Hops > 0: // the coordinator tries other nodes
-	case t.waiter.Cause(balancer.Outlook{Catalogs: members.ExpectsCatalogs()}) == balancer.ForCatalogs:
+	case t.waiter.Cause(balancer.Outlook{Catalogs: joining || members.ExpectsCatalogs()}) == balancer.ForCatalogs:
 		return t.waitForProvider(balancer.ForCatalogs)
 	case members.CatalogVersion() != known:
 		return stepRoute
