@@ -138,7 +138,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is near its limit of {{ $labels.subject }}"
-          description: Look for a leak, add nodes, or raise the limit. At the limit the node accepts no more work, so run "mpreg top" against another.
+          description: Look for a leak, add nodes, or raise the limit. If the node accepts no more connections, run "mpreg top" against another.
 
       - record: mpreg:calls:rate5m
         expr: |

@@ -599,7 +599,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: a, kind: limit, subject: memory}
             exp_annotations:
               summary: 'a is near its limit of memory'
-              description: Look for a leak, add nodes, or raise the limit. At the limit the node accepts no more work, so run "mpreg top" against another.
+              description: Look for a leak, add nodes, or raise the limit. If the node accepts no more connections, run "mpreg top" against another.
 
   - name: equal halves, which have forgotten each other
     interval: 30s

@@ -37,7 +37,7 @@ func wantLimit(t *testing.T, e *rpcerr.Error, limit string) {
 }
 
 func TestSlotsByKind(t *testing.T) {
-	for kind, slots := range map[admission.RequestKind]int{admission.External: 2, admission.Fetch: 4, admission.Nested: 8} {
+	for kind, slots := range map[admission.RequestKind]int{admission.External: 2, admission.Fetch: 4, admission.Nested: 8, admission.Monitoring: 66} {
 		c := newController(2, 100)
 		var last *admission.Ticket
 		for range slots {

@@ -13,7 +13,7 @@ import (
 func (p *Peer) Report(call *wire.Failed) {
 	const maxMessage = 512 // a node keeps no more
 	short := *call
-	short.Message = strings.ToValidUTF8(call.Message[:min(len(call.Message), maxMessage)], "")
+	short.Message = strings.ToValidUTF8(rpcerr.Shorten(call.Message, maxMessage), "")
 	p.TrySend(func(f *wire.Frame) { f.Failed(&short) })
 }
 

@@ -33,6 +33,9 @@ func wantRoomForOne(c *cell, limit, payload string) {
 	c.wantLimit(c.do(call("record", second.key, payload)), limit, no)
 	full := slices.ContainsFunc(c.entry.Status().Symptoms, func(s mpreg.Symptom) bool { return s.Subject == "in_flight" })
 	c.wantJSON(full, limit == "in_flight")
+	if full { // a client that is over its memory quota gets no lists
+		c.wantJSON(c.do(call("mpreg.describe", "record")).Err, nil)
+	}
 	c.wantRuns(second, 0)
 	first.release()
 	c.wantResult(c.await(req), "done")

@@ -54,8 +54,8 @@ var scenarios = []scenario{
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
 	{"drain/timeout", drainTimeout, "After `DrainTimeout`, running calls are canceled and fail."},
 
-	{"limits/in-flight", limitInFlight, "`MaxInFlight` rejects excess requests, and the node reports that symptom, until a slot is free."},
-	{"limits/in-flight-bytes", limitInFlightBytes, "`MaxInFlightBytes` does the same by size."},
+	{"limits/in-flight", limitInFlight, "`MaxInFlight` rejects excess requests other than monitoring calls, and the node reports that symptom, until a slot is free."},
+	{"limits/in-flight-bytes", limitInFlightBytes, "`MaxInFlightBytes` rejects requests by size."},
 	{"limits/concurrent", limitConcurrent, "`MaxConcurrent` queues four calls per slot and rejects the rest."},
 	{"limits/concurrent-timeout", limitConcurrentAfterTimeout, "A call that has timed out keeps its slot until its function returns."},
 	{"limits/request-size", limitRequestSize, "A request above `MaxMessageBytes` is not executed."},
