@@ -50,9 +50,8 @@ func observe(ctx context.Context, s *survey.Survey) ([]overview.Problem, error) 
 		// A node that does not respond makes each sample take a timeout. It is listed once it has failed twice.
 		stalled := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures > 1 })
 		doubtful := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures == 1 })
-		problems := overview.ProblemsOf(sample)
-		if taken == doctorSamples || taken > 1 && (stalled || !doubtful && !needsMoreCalls(sample, problems)) {
-			return problems, nil
+		if taken == doctorSamples || taken > 1 && (stalled || !doubtful && !needsMoreCalls(sample)) {
+			return overview.ProblemsOf(sample), nil
 		}
 		if !tick(ctx, time.After(doctorInterval)) {
 			return nil, ctx.Err()
@@ -61,7 +60,7 @@ func observe(ctx context.Context, s *survey.Survey) ([]overview.Problem, error) 
 }
 
 // needsMoreCalls reports whether a function has had errors, and too few calls in the sample to tell how badly it fails.
-func needsMoreCalls(sample *diagnosis.Sample, problems []overview.Problem) bool {
+func needsMoreCalls(sample *diagnosis.Sample) bool {
 	const enoughCalls = 50
 	calls := make(map[string]int64) // of the functions that have had errors
 	for i := range sample.Nodes {
@@ -75,14 +74,11 @@ func needsMoreCalls(sample *diagnosis.Sample, problems []overview.Problem) bool 
 		for k := range sample.Nodes[i].Increase {
 			a := &sample.Nodes[i].Increase[k]
 			if n, hadErrors := calls[a.Name]; hadErrors {
-				calls[a.Name] = n + health.Histogram(a.Took).Count()
+				calls[a.Name] = n + max(health.Histogram(a.Took).Count(), a.Errors)
 			}
 		}
 	}
-	maps.DeleteFunc(calls, func(function string, n int64) bool {
-		critical := func(p overview.Problem) bool { return p.Function == function && p.Severity == "critical" }
-		return n >= enoughCalls || slices.ContainsFunc(problems, critical)
-	})
+	maps.DeleteFunc(calls, func(_ string, n int64) bool { return n >= enoughCalls })
 	return len(calls) > 0
 }
 

@@ -118,7 +118,7 @@ func TestStatusSeeds(t *testing.T) {
 	}
 	want := `SEED                 NODE  NEXT    ERROR
 ws://10.0.0.1:6747   n1    -       -
-dns+ws://nodes:6747  -     1.235s  looking up nodes: no such host, and what a r…
+dns+ws://nodes:6747  -     1.235s  looking up nodes: no such host, and what a resolver has to say besides
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

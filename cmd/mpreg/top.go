@@ -26,7 +26,7 @@ type topCommand struct {
 
 // Help shows what the flags don't.
 func (*topCommand) Help() string {
-	return `Problems come first, as in the web UI: dead nodes, crash loops, expiring certificates, functions and shards without a provider, errors with their latest message, mismatched signatures, calls that may be hung, and slow shards or nodes. With a function's name, top shows that function's recent errors, nodes and shards. Use --node to show a single node.
+	return `Problems come first, as in the web UI: dead nodes, crash loops, expiring certificates, functions and shards without a provider, errors with their latest message, signatures that reject calls, calls that may be hung, and slow shards or nodes. With a function's name, top shows that function's recent errors, nodes and shards. Use --node to show a single node.
 
 Figures cover the time since the previous sample. A function's errors are those that callers got, after retries; a node's are those of the calls that it ran. Calls to built-in functions such as echo are not counted. Latencies are accurate to within a factor of two. Error messages need permission to call mpreg.requests.
 

@@ -266,3 +266,24 @@ func TestDoctorWaitsForEnoughCalls(t *testing.T) {
 		})
 	}
 }
+
+// TestDoctorDoesNotJudgeByTheFirstCalls has a rare fault, which is most of the calls in some short samples.
+func TestDoctorDoesNotJudgeByTheFirstCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("f", func(n int) int { return 1 / (n % 20) })
+		client := node.Client()
+		var calls sync.WaitGroup
+		t.Cleanup(calls.Wait)
+		calls.Go(func() {
+			ticks := time.Tick(210 * time.Millisecond)
+			for n := 0; tick(t.Context(), ticks); n++ {
+				_, _ = client.Call(t.Context(), "f", n)
+			}
+		})
+		list, err := observe(t.Context(), &survey.Survey{Client: client})
+		if err != nil || len(list) != 1 || list[0].Severity != "warning" {
+			t.Errorf("got %+v, %v; want a warning", list, err)
+		}
+	})
+}
