@@ -272,7 +272,23 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	}
 	p.on(nodes...)
 	p.Detail += after("at", e.Locs) + after("on", p.Nodes) + "."
+	if f.mayPersist(s, e) {
+		p.Kind = Failing
+		p.Title = FunctionLabel(f.name) + " has repeated errors"
+	}
 	return p
+}
+
+// mayPersist reports whether callers have had a fault or a rejection repeatedly, and too few calls have followed to show that
+// it is now below ErrorShare. The rates miss such errors if the function is rarely called.
+func (f *function) mayPersist(s *Sample, e *RecentError) bool {
+	rejected := e.isRejection() && e.returned <= f.total.notRunEver // or else the function returns it
+	if e.returned < repeatedErrors || !e.isFault() && !rejected {
+		return false
+	}
+	quiet := s.Time.Sub(e.Time)
+	calls := f.total.Calls() * max(quiet.Seconds(), f.total.seconds)
+	return quiet < repairedAfter && calls < 1/ErrorShare
 }
 
 // isRecent reports whether an error is worth listing by itself. It is not until there are rates, which may show

@@ -17,6 +17,9 @@ const (
 	// CriticalErrorShare makes such a problem critical.
 	CriticalErrorShare = 0.25
 
+	// repeatedErrors with one cause are expected to recur.
+	repeatedErrors = 5
+
 	// A few errors that a function returns are normal. They make a problem only beyond ApplicationErrorShare of its calls and
 	// applicationErrorMargin more, because a sample may have few calls.
 	ApplicationErrorShare  = 0.1

@@ -19,6 +19,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
@@ -200,5 +201,53 @@ func TestLostLogRecordsAreProblems(t *testing.T) {
 		logBoth()
 		testkit.Pass(2 * time.Minute)
 		wantProblems(t, n)
+	})
+}
+
+// TestSparseFaultsStayAProblem has errors that fall between the samples of a view that was just opened.
+func TestSparseFaultsStayAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(time.Millisecond), onAllNodes(mpreg.WithLogger(testkit.Quiet)))
+		client := c.Node(0).Client()
+		var repaired atomic.Bool
+		start := func(function string, interval time.Duration, code mpreg.Code) {
+			var calls atomic.Int64
+			c.Node(1).Server().MustRegister(function, func() error {
+				if calls.Add(1)%int64(10*time.Second/interval) != 0 || repaired.Load() {
+					return nil
+				}
+				return &mpreg.Error{Code: code, Message: "failed"}
+			})
+			c.WaitConverged()
+			keepCalling(t, interval, func(ctx context.Context) { _, _ = client.Call(ctx, function) })
+		}
+		start("quiet", 500*time.Millisecond, mpreg.Internal)
+		start("busy", 20*time.Millisecond, mpreg.Internal)
+		start("validating", 500*time.Millisecond, mpreg.InvalidArgument)
+		wantWarnings := func(want ...string) {
+			t.Helper()
+			s := survey.Survey{Client: client, Timeout: time.Second}
+			_, err := s.Sample(t.Context())
+			testkit.Must(t, err)
+			testkit.Pass(3 * time.Second)
+			sample, err := s.Sample(t.Context())
+			testkit.Must(t, err)
+			var got []string
+			for _, p := range diagnosis.Diagnose(sample) {
+				if p.Kind != diagnosis.Recent {
+					got = append(got, p.Function)
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("got warnings for %q, want %q", got, want)
+			}
+		}
+		testkit.Pass(time.Minute)
+		for range 4 {
+			wantWarnings("quiet")
+		}
+		repaired.Store(true)
+		testkit.Pass(time.Minute)
+		wantWarnings()
 	})
 }
