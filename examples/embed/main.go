@@ -2,7 +2,7 @@
 // shutdown.
 //
 // The service takes orders. Its JSON routes call the node's functions, and
-// clients can call the same functions over a WebSocket at /mpreg. Without
+// clients can call the same functions over a WebSocket at /rpc. Without
 // flags, the program starts the service on a free port of 127.0.0.1, sends it a
 // few HTTP and WebSocket requests, and exits.
 //

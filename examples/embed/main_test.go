@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-const wantTour = `serving http://ADDR/orders and ws://ADDR/mpreg
+const wantTour = `serving http://ADDR/orders and ws://ADDR/rpc
 GET /health: 200 {"node":"orders","state":"running"}
 POST /orders {"product":"tea","quantity":3}: 201 {"id":1,"product":"tea","quantity":3,"cents":960}
 POST /orders {"product":"tea","quantity":0}: 400 {"error":"invalid args[0]: quantity fails rule \"gte=1\""}
@@ -26,7 +26,7 @@ POST /orders {"product":"gold","quantity":1}: 404 {"error":"\"gold\" is not sold
 orders.place over WebSocket: order 2, 2 coffee, 900 cents
 orders.place over WebSocket: mpreg: code 2001: "gold" is not sold here (function "orders.place", node "orders", executed)
 GET /orders: 200 [{"id":1,"product":"tea","quantity":3,"cents":960},{"id":2,"product":"coffee","quantity":2,"cents":900}]
-GET /mpreg/readyz: 200 ok
+GET /rpc/readyz: 200 ok
 `
 
 func TestRun(t *testing.T) {
@@ -58,7 +58,7 @@ func TestRunServe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err, <-ended)
 	}
-	where := regexp.MustCompile(`^serving (http://127\.0\.0\.1:\d+)/orders and (ws://127\.0\.0\.1:\d+/mpreg)\n$`).FindStringSubmatch(line)
+	where := regexp.MustCompile(`^serving (http://127\.0\.0\.1:\d+)/orders and (ws://127\.0\.0\.1:\d+/rpc)\n$`).FindStringSubmatch(line)
 	if where == nil {
 		t.Fatalf("printed %q", line)
 	}

@@ -38,7 +38,7 @@ func (a *api) call(r *http.Request, function string, args ...any) (mpreg.Value, 
 }
 
 // health reports the node's state. It needs no credentials, so it calls as the
-// node. A load balancer should check /mpreg/readyz instead.
+// node. A load balancer should check /rpc/readyz instead.
 func (a *api) health(w http.ResponseWriter, r *http.Request) {
 	client := a.node.Client().With(mpreg.Timeout(callTimeout))
 	status, err := mpreg.Call[mpreg.Status](r.Context(), client, "mpreg.status")

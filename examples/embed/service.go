@@ -12,8 +12,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// service is an HTTP server with a node mounted at /mpreg. /health and /orders
-// are its own JSON routes. The node accepts WebSocket connections at /mpreg,
+// service is an HTTP server with a node mounted at /rpc. /health and /orders
+// are its own JSON routes. The node accepts WebSocket connections at /rpc,
 // and serves its HTTP API and health checks below that path.
 type service struct {
 	listener net.Listener
@@ -24,7 +24,7 @@ type service struct {
 // newService returns a service that serve will run on l.
 func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	node, err := mpreg.NewServer(mpreg.Config{Name: "orders"},
-		mpreg.WithMount("ws://"+l.Addr().String()+"/mpreg"), // the public URL of the /mpreg routes below
+		mpreg.WithMount("ws://"+l.Addr().String()+"/rpc"), // the public URL of the /rpc routes below
 		mpreg.WithLogger(log.With("part", "mpreg")))
 	if err != nil {
 		return nil, err
@@ -42,8 +42,8 @@ func newService(l net.Listener, log *slog.Logger) (*service, error) {
 	mux.HandleFunc("GET /health", api.health)
 	mux.HandleFunc("GET /orders", api.listOrders)
 	mux.HandleFunc("POST /orders", api.placeOrder)
-	mux.Handle("/mpreg", node.HTTP()) // WebSocket clients do not follow a redirect to /mpreg/
-	mux.Handle("/mpreg/", node.HTTP())
+	mux.Handle("/rpc", node.HTTP()) // WebSocket clients do not follow a redirect to /rpc/
+	mux.Handle("/rpc/", node.HTTP())
 	web := &http.Server{
 		Handler:           closeConnectionsBeforeDrain(node, mux),
 		ReadHeaderTimeout: 10 * time.Second,

@@ -43,7 +43,7 @@ func tour(ctx context.Context, stdout io.Writer, s *service) error {
 	if err := web.ask(ctx, http.MethodGet, "/orders", ""); err != nil {
 		return err
 	}
-	return web.ask(ctx, http.MethodGet, "/mpreg/readyz", "")
+	return web.ask(ctx, http.MethodGet, "/rpc/readyz", "")
 }
 
 // visitor sends HTTP requests and prints the responses.

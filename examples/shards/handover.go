@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
 
 	"github.com/mpreg/mpreg"
 )
@@ -70,13 +72,16 @@ func (c *counters) handOver(ctx context.Context) error {
 		held := true
 		c.use(ctx, id, func(s *shard) { held = s.counts != nil })
 		owner := c.owner(ctx, id)
+		if held && owner == "" && ctx.Err() == nil {
+			slog.Warn("no node can take a shard, so its counts will be lost", "shard", id)
+		}
 		if !held || owner == "" || owner == c.node.ID() {
 			id++
 			continue
 		}
 		if _, err := c.node.Client().With(mpreg.OnNode(owner)).Call(ctx, "shard.collect", id); err != nil {
-			if err := pause(ctx); err != nil {
-				return err
+			if pause(ctx) != nil {
+				return fmt.Errorf("handing over shard %d: %w", id, err)
 			}
 		}
 	}
