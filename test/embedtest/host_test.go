@@ -241,3 +241,15 @@ func TestMissingMountPathIsExplained(t *testing.T) {
 		t.Errorf("got %v, want a hint at the mount path", err)
 	}
 }
+
+func TestDifferentMountPathIsExplained(t *testing.T) {
+	s, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithMount("ws://127.0.0.1:8080/mpreg"), mpreg.WithLogger(testkit.Quiet))
+	testkit.Must(t, err)
+	for path, want := range map[string]bool{"/rpc/readyz": true, "/mpreg/other": false} {
+		w := httptest.NewRecorder()
+		s.HTTP().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil))
+		if strings.Contains(w.Body.String(), "WithMount") != want {
+			t.Errorf("%s: got %q, want a hint: %v", path, w.Body, want)
+		}
+	}
+}
