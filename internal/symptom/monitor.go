@@ -149,6 +149,8 @@ func (m *Monitor) connections() (list []finding) {
 		f := down("connection to "+dial.Peer, "Connections to "+dial.Peer+" fail", dial.Cause)
 		if m.Cluster.Isolated() { // this is more than the restart of one peer
 			f.delay = 0
+			f.Critical = true
+			f.Detail = "The node is isolated from its cluster."
 		}
 		list = append(list, f)
 	}

@@ -1,10 +1,12 @@
 package embedtest_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -321,10 +323,47 @@ func TestRejectedNodeOwnsNoKey(t *testing.T) {
 	})
 }
 
+func TestOwnershipIfSeedIsNoNode(t *testing.T) {
+	self := []string{"ws://outside:6747"}
+	for name, tt := range map[string]struct {
+		status int
+		peers  []string
+		owns   bool
+	}{
+		"wrong path":              {status: 404},
+		"wrong middleware":        {status: 500, peers: self},
+		"first host with a node":  {status: 404, peers: self, owns: true},
+		"proxy without a backend": {status: 502, owns: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				dial := func(context.Context, string, string) (net.Conn, error) {
+					near, far := net.Pipe()
+					go func() {
+						defer far.Close()
+						_, _ = http.ReadRequest(bufio.NewReader(far))
+						_, _ = fmt.Fprintf(far, "HTTP/1.1 %d Error\r\nContent-Length: 0\r\n\r\n", tt.status)
+					}()
+					return near, nil
+				}
+				s := startOutside(t, newCluster(t, 1, where()), mpreg.Config{Peers: tt.peers}, dial)
+				if _, err := s.Client().With(mpreg.Key(1)).Call(t.Context(), "where"); tt.owns {
+					testkit.Must(t, err)
+				} else {
+					wantRejection(t, "a sharded call", err, mpreg.Unavailable)
+				}
+				if !s.Status().Ready {
+					t.Error("the node is not ready, which would stall a rollout")
+				}
+			})
+		})
+	}
+}
+
 // startOutside starts a provider of the sharded "where" that has a node of c as its seed.
 func startOutside(t *testing.T, c *mpregtest.Cluster, cfg mpreg.Config, dial func(context.Context, string, string) (net.Conn, error)) *mpreg.Server {
 	cfg.Name = "outside"
-	cfg.Peers = []string{c.Node(0).URL()}
+	cfg.Peers = append(cfg.Peers, c.Node(0).URL())
 	s, err := mpreg.NewServer(cfg, mpreg.WithMount("ws://outside:6747"), mpreg.WithDialer(dial), mpreg.WithLogger(testkit.Quiet))
 	testkit.Must(t, err)
 	testkit.Must(t, where(mpreg.Sharded())(0, s))
