@@ -64,7 +64,7 @@ Exit status:
        access check denied the call, a call of bench failed,
        or check found a breaking change
   2    invalid command line, file or configuration
-  3    the call failed and no function ran, doctor found a problem,
+  3    the call failed and no function ran, a check of doctor failed,
        or check could not reach a node
   130  interrupted by SIGINT (SIGTERM: 143, SIGHUP: 129)`
 }

@@ -14,7 +14,7 @@
 //	       mpreg access check denied the call, a call of mpreg bench failed,
 //	       or mpreg check found a breaking change
 //	2      invalid command line, file or configuration
-//	3      the call failed and no function ran, mpreg doctor found a problem,
+//	3      the call failed and no function ran, a check of mpreg doctor failed,
 //	       or mpreg check could not reach a node
 //	128+n  interrupted by signal n
 package main

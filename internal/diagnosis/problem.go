@@ -110,7 +110,12 @@ func Diagnose(s *Sample) []*Problem {
 	slices.SortStableFunc(problems, func(a, b *Problem) int {
 		return cmp.Or(a.rank()-b.rank(), len(a.causes)-len(b.causes), b.latest.Compare(a.latest))
 	})
-	return problems
+	seen := make(map[string]bool) // a node and a rule can find the same problem
+	return slices.DeleteFunc(problems, func(p *Problem) bool {
+		repeated := seen[p.Key]
+		seen[p.Key] = true
+		return repeated
+	})
 }
 
 // problems applies the rules for functions. A rule that finds nothing returns nil.

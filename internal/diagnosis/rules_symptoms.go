@@ -28,7 +28,7 @@ func (r report) aboutFunction() bool {
 	return r.Function != "" && (r.Kind == health.Slow || r.Kind == health.Hung)
 }
 
-// fromProvider reports whether a function is slow where it runs, and not only for a node that forwards its calls.
+// fromProvider reports whether r is about the runs of a function, and not its workers or the calls that a node forwards.
 func (r report) fromProvider() bool { return r.Subject == r.Function }
 
 // symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.
@@ -49,6 +49,8 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 			}
 			if first.Kind == health.Refused {
 				p.Key = f.key(Rejected) // which it may become
+			} else if first.Kind == health.Down && first.fromProvider() {
+				p.Key = f.key(Failing)
 			}
 			p.Quotes = first.Kind == health.Down
 			if p.Quotes {

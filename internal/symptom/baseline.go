@@ -46,6 +46,7 @@ type baseline struct {
 	slowSince time.Time // zero unless that was slow
 
 	cancellations cancellations
+	streak        streak
 }
 
 // update reads the node's activity, and returns the functions that do worse than before.
@@ -70,7 +71,11 @@ func (b *baselines) update(now time.Time, activity func() []observe.Activity) []
 			}
 			entry.add(now, a.Took)
 			entry.cancellations.add(now, a)
+			entry.streak.add(now, a)
 			b.entries[key] = entry
+			if s, found := entry.streak.symptom(now, a); found {
+				b.symptoms = append(b.symptoms, s)
+			}
 			if s, found := entry.cancellations.symptom(now, a); found {
 				b.symptoms = append(b.symptoms, s)
 			}

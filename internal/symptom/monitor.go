@@ -30,8 +30,8 @@ const (
 	// maxMissingMembers is how long lost members are a symptom. They may have been removed for good.
 	maxMissingMembers = 24 * time.Hour
 
-	// minRefusals in a row are a symptom. A browser causes a few before it asks for a token.
-	minRefusals = 5
+	// minInARow refusals or failures are a symptom. A browser causes a few refusals before it asks for a token.
+	minInARow = 5
 
 	maxSymptoms = 50
 )
@@ -128,7 +128,7 @@ func (m *Monitor) sample() []health.Symptom {
 // refusals finds the callers that are turned away before they make a call, or because a function is full.
 func (m *Monitor) refusals() (list []health.Symptom) {
 	for _, r := range m.Node.Refusals.Current() {
-		if r.Count >= minRefusals {
+		if r.Count >= minInARow {
 			list = append(list, health.Symptom{
 				Kind: health.Refused, Subject: r.Reason, Function: r.Function, Critical: r.OwnFault, Since: r.First, Cause: r.Cause,
 				Summary: "Callers are refused (" + r.Reason + ")",
@@ -161,6 +161,12 @@ func (m *Monitor) connections() (list []finding) {
 		f := down("members", "Lost members have not returned", "")
 		f.Detail = fmt.Sprintf("The node reaches %d of the %d nodes that its cluster had. The network may be partitioned.", alive, whole)
 		f.expiry = maxMissingMembers
+		list = append(list, f)
+	}
+	for _, name := range m.Cluster.Leaving() {
+		f := down("drain of "+name, "The drain of "+name+" still waits for calls", "")
+		f.Detail = "It accepts no new calls, and a long call or stream keeps it running until its drain timeout."
+		f.delay = 3 * grace // twice the default timeout
 		list = append(list, f)
 	}
 	if m.Cluster.HasNamesake() {

@@ -3,6 +3,7 @@ package clustertest_test
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -249,5 +250,64 @@ func TestSparseFaultsStayAProblem(t *testing.T) {
 		repaired.Store(true)
 		testkit.Pass(time.Minute)
 		wantWarnings()
+	})
+}
+
+// TestRareCallsThatAllFailAreAProblem has a provider that is avoided, and a function with few callers, among background errors.
+func TestRareCallsThatAllFailAreAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var broken atomic.Bool
+		failIf := func(fails bool) error {
+			if fails {
+				return errors.New("wrong database password")
+			}
+			return nil
+		}
+		c := mpregtest.NewCluster(t, 4, mpregtest.Latency(time.Millisecond))
+		var lookups atomic.Int64
+		c.Node(1).Server().MustRegister("lookup", func() error { return failIf(lookups.Add(1)%20 == 0) })
+		c.Node(1).Server().MustRegister("settle", func() error { return failIf(broken.Load()) })
+		for i := 1; i < 4; i++ {
+			c.Node(i).Server().MustRegister("work", func() error { return failIf(i == 3 && broken.Load()) })
+		}
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		for function, interval := range map[string]time.Duration{"work": time.Second / 5, "lookup": time.Second, "settle": 50 * time.Second} {
+			keepCalling(t, interval, func(ctx context.Context) { _, _ = client.Call(ctx, function) })
+		}
+		testkit.Pass(55 * time.Second)
+		broken.Store(true)
+		testkit.Pass(200 * time.Second)
+		wantProblems(t, c.Node(0), "Every call of work fails on node-3", "settle had errors")
+		testkit.Pass(time.Minute)
+		wantProblems(t, c.Node(0), "Every call of settle fails on node-1", "Every call of work fails on node-3")
+		broken.Store(false)
+		testkit.Pass(time.Minute)
+		for _, n := range c.Nodes() {
+			if got := n.Server().Status().Symptoms; len(got) > 0 {
+				t.Errorf("after the repair, %s has %+v", n.Name(), got)
+			}
+		}
+	})
+}
+
+func TestLongDrainIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.DrainTimeout = 2 * time.Minute }))
+		c.Node(1).Server().MustRegister("ticks", ticks)
+		c.WaitConverged()
+		subscribe(t, c.Node(1).Client(), 1e6, time.Second)
+		testkit.Pass(time.Second)
+		stopped := testkit.Later(func() (any, error) { return nil, c.Node(1).Stop() })
+		listed := func() bool {
+			return slices.Contains(problemsAt(t, c.Node(0)), "The drain of node-1 still waits for calls on node-0")
+		}
+		for _, want := range []bool{false, true, false} {
+			testkit.Pass(45 * time.Second)
+			if listed() != want {
+				t.Errorf("got %q, want the drain listed: %v", problemsAt(t, c.Node(0)), want)
+			}
+		}
+		<-stopped
 	})
 }
