@@ -33,7 +33,8 @@ func wantRoomForOne(c *cell, limit, payload string) {
 	c.wantLimit(c.do(call("record", second.key, payload)), limit, no)
 	full := slices.ContainsFunc(c.entry.Status().Symptoms, func(s mpreg.Symptom) bool { return s.Subject == "in_flight" })
 	c.wantJSON(full, limit == "in_flight")
-	if full { // a client that is over its memory quota gets no lists
+	// A client that is over its memory quota gets no lists, and built-in functions have no stubs.
+	if full && c.caller.name != stubsCaller {
 		c.wantJSON(c.do(call("mpreg.describe", "record")).Err, nil)
 	}
 	c.wantRuns(second, 0)

@@ -25,9 +25,17 @@ func TestNewestVersions(t *testing.T) {
 // because go mod tidy would see it behind any build tag, and add gRPC to the main module.
 func TestStubsConform(t *testing.T) {
 	testkit.SkipIfShort(t, "building the conformance suite")
-	replacements, err := json.Marshal(map[string]any{"Replace": map[string]string{
+	files := struct{ Replace map[string]string }{map[string]string{
 		testkit.Root("test", "conformance", "stubs_test.go"): filepath.Join("testdata", "stubs_test.go"),
-	}})
+	}}
+	for flag := range strings.FieldsSeq(os.Getenv("GOFLAGS")) { // only one overlay applies
+		if name, ok := strings.CutPrefix(flag, "-overlay="); ok {
+			inherited, err := os.ReadFile(name)
+			testkit.Must(t, err)
+			testkit.Must(t, json.Unmarshal(inherited, &files))
+		}
+	}
+	replacements, err := json.Marshal(files)
 	testkit.Must(t, err)
 	overlay := filepath.Join(t.TempDir(), "overlay.json")
 	testkit.Must(t, os.WriteFile(overlay, replacements, 0o600))
