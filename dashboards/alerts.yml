@@ -145,6 +145,17 @@ groups:
           sum by (job, function, instance, role, outcome)
             (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", function!="unknown", outcome!="canceled"}[5m]))
 
+      # No node sees the callers that cannot reach it. Traffic that had pauses, or has faded, may just have ended.
+      - alert: MpregTrafficStopped
+        expr: |
+          sum by (job) (mpreg:calls:rate5m) == 0
+            and count_over_time((sum by (job) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 1)[70m:1m]) >= 60
+            or sum by (job) (mpreg:calls:rate5m) == 0 and on (job) ALERTS{alertname="MpregTrafficStopped"}
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has stopped getting calls"
+          description: It had steady traffic for an hour. Check the callers, and the DNS names and load balancers that they use.
+
       # A burst of errors stays in a rate for 5 minutes, so those of a rolling restart would add up to one long
       # failure. The alerts about errors therefore skip a function whose latest calls have all succeeded.
       - record: mpreg:calls_recovered:rate2m

@@ -665,3 +665,19 @@ tests:
         eval_time: 55m
         exp_samples:
           - {labels: 'ALERTS{alertname="MpregSlowerThanBefore", alertstate="firing", job="mpreg", instance="new", subject="f", severity="warning"}', value: 1}
+
+  - name: steady traffic that stops, a short job, and traffic that moves to another node
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{job="steady", instance="a", function="f", role="local", outcome="ok"}', values: 0+300x70 21000x30}
+      - {series: 'mpreg_calls_total{job="short", instance="a", function="f", role="local", outcome="ok"}', values: 0x40 0+300x30 9000x30}
+      - {series: 'mpreg_calls_total{job="moved", instance="a", function="f", role="local", outcome="ok"}', values: 0+300x70 21000x30}
+      - {series: 'mpreg_calls_total{job="moved", instance="b", function="f", role="local", outcome="ok"}', values: 0x70 0+300x30}
+    alert_rule_test:
+      - eval_time: 100m
+        alertname: MpregTrafficStopped
+        exp_alerts:
+          - exp_labels: {job: steady, severity: warning}
+            exp_annotations:
+              summary: steady has stopped getting calls
+              description: It had steady traffic for an hour. Check the callers, and the DNS names and load balancers that they use.
