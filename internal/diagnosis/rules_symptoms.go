@@ -47,12 +47,15 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 			if first.Kind != health.Down && f.rejected() != nil { // that problem says more, and cancels the rest of a fan-out
 				continue
 			}
+			if first.Kind == health.Failing && f.timedOut() != nil { // timeouts are also failures where they run
+				continue
+			}
+			p.Quotes = first.Kind == health.Down || first.Kind == health.Failing
 			if first.Kind == health.Refused {
 				p.Key = f.key(Rejected) // which it may become
-			} else if first.Kind == health.Down && first.fromProvider() {
+			} else if p.Quotes && first.fromProvider() {
 				p.Key = f.key(Failing)
 			}
-			p.Quotes = first.Kind == health.Down
 			if p.Quotes {
 				f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)
 			}

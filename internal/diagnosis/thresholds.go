@@ -22,7 +22,7 @@ const (
 
 	// A few errors that a function returns are normal. They make a problem only beyond ApplicationErrorShare of its calls and
 	// applicationErrorMargin more, because a sample may have few calls.
-	ApplicationErrorShare  = 0.1
+	ApplicationErrorShare  = health.ApplicationErrorShare
 	applicationErrorMargin = 3
 
 	// With fewer than slowCalls calls, which can be slow by chance, a node must be slowMarginOfFew slower than the others.

@@ -27,6 +27,16 @@ func (h Histogram) Count() (n int64) {
 	return n
 }
 
+// Between returns the number of calls in the buckets that begin from low to high.
+func (h Histogram) Between(low, high time.Duration) (n int64) {
+	for i, calls := range h {
+		if low <= lowerBound(i) && lowerBound(i) <= high {
+			n += calls
+		}
+	}
+	return n
+}
+
 // Quantile returns the latency that a share of the calls stayed below, or 0 if there are none.
 func (h Histogram) Quantile(share float64) time.Duration {
 	left := share * float64(h.Count())

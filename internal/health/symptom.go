@@ -9,6 +9,7 @@ import (
 const (
 	Refused  = "refused"
 	Canceled = "canceled"
+	Failing  = "failing"
 	Slow     = "slow"
 	Hung     = "hung"
 	Down     = "down"
@@ -33,15 +34,19 @@ const (
 	SlowFactor = 4
 	SlowMargin = 50 * time.Millisecond
 
+	// ApplicationErrorShare of its calls may end with errors that a healthy function returns.
+	ApplicationErrorShare = 0.1
+
 	// A call may be hung if it has made no progress for hungAfter, and for HungFactor times as long as is usual.
 	hungAfter  = 5 * time.Second
 	HungFactor = 10
 )
 
 // IsSlow reports whether a latency is much higher than the usual one.
-func IsSlow(latency, usual time.Duration) bool {
-	return latency >= max(SlowFactor*usual, usual+SlowMargin)
-}
+func IsSlow(latency, usual time.Duration) bool { return latency >= SlowFrom(usual) }
+
+// SlowFrom returns the lowest latency that is slow.
+func SlowFrom(usual time.Duration) time.Duration { return max(SlowFactor*usual, usual+SlowMargin) }
 
 // IsHung reports whether a call that has made no progress for some time may be hung. usual is 0 if it is unknown.
 func IsHung(stalled, usual time.Duration) bool { return stalled >= max(hungAfter, HungFactor*usual) }

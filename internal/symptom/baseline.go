@@ -18,6 +18,9 @@ const (
 	// usualShare of the calls take at most the usual time. It is high, so that a mix of short and long calls is not slow.
 	usualShare = 0.9
 
+	// An outlier is much slower than tailShare of the earlier calls.
+	tailShare = 0.99
+
 	// memory is how long slower calls take to become usual, and how long earlier calls take to lose half their weight.
 	memory = time.Hour
 
@@ -28,7 +31,7 @@ const (
 	minSpacing = time.Second
 )
 
-// baselines holds the past latency of some functions, by registration and shard. The zero value is ready.
+// baselines holds the past of some functions, by registration and shard. The zero value is ready.
 type baselines struct {
 	entries  map[string]*baseline
 	updated  time.Time
@@ -37,16 +40,36 @@ type baselines struct {
 
 type baseline struct {
 	past    health.Histogram
-	learned time.Time        // when a batch was last added to past
-	counted health.Histogram // the calls up to the latest batch
+	created time.Time
+	learned time.Time // when a batch was last added to past
 	halved  time.Time
+	counted calls // up to the latest batch
 
 	median    time.Duration // of the latest batch
 	judged    time.Time
 	slowSince time.Time // zero unless that was slow
 
-	cancellations cancellations
-	streak        streak
+	canceled, failed, outliers trend
+	streak                     streak
+}
+
+// calls counts the calls of a function by their outcome.
+type calls struct {
+	took             health.Histogram
+	canceled, failed int64
+}
+
+// since returns the calls that have followed earlier.
+func (c calls) since(earlier calls) calls {
+	took, ok := c.took.Minus(earlier.took)
+	if !ok { // the function was registered again
+		return c
+	}
+	return calls{took, c.canceled - earlier.canceled, c.failed - earlier.failed}
+}
+
+func (c calls) share(n int64) health.Share {
+	return health.Share{Part: float64(n), Whole: float64(c.took.Count())}
 }
 
 // update reads the node's activity, and returns the functions that do worse than before.
@@ -67,20 +90,16 @@ func (b *baselines) update(now time.Time, activity func() []observe.Activity) []
 			key := strings.Join(slices.Concat([]string{a.Name}, list[i].Locs, a.Locs), "\x00")
 			entry := before[key]
 			if entry == nil {
-				entry = &baseline{halved: now}
+				entry = &baseline{created: now, halved: now}
 			}
-			entry.add(now, a.Took)
-			entry.cancellations.add(now, a)
+			entry.add(now, calls{a.Took, a.Canceled + a.Late, a.Failed - a.Canceled})
 			entry.streak.add(now, a)
 			b.entries[key] = entry
-			if s, found := entry.streak.symptom(now, a); found {
-				b.symptoms = append(b.symptoms, s)
-			}
-			if s, found := entry.cancellations.symptom(now, a); found {
-				b.symptoms = append(b.symptoms, s)
-			}
-			if s, found := entry.symptom(now, a); found {
-				b.symptoms = append(b.symptoms, s)
+			for _, s := range []health.Symptom{entry.failures(now, a), entry.cancellations(now, a), entry.slowness(now, a)} {
+				if s.Kind != "" {
+					s.Subject, s.Function, s.Locs = a.Name, a.Name, a.Locs
+					b.symptoms = append(b.symptoms, s)
+				}
 			}
 		}
 	}
@@ -95,17 +114,17 @@ func (b *baseline) usual() time.Duration {
 	return b.past.Quantile(usualShare)
 }
 
-// add judges the calls since the latest batch, if there are enough. took counts all calls so far.
-func (b *baseline) add(now time.Time, took health.Histogram) {
-	batch, ok := took.Minus(b.counted)
-	if !ok { // the function was registered again
-		batch = took
-	}
-	if batch.Count() < minBatch {
+// add judges the calls since the latest batch, if there are enough.
+func (b *baseline) add(now time.Time, all calls) {
+	batch := all.since(b.counted)
+	if batch.took.Count() < minBatch {
 		return
 	}
-	b.counted = took
-	b.median = batch.Quantile(0.5)
+	b.counted = all
+	b.canceled.add(now, batch.share(batch.canceled))
+	b.failed.add(now, batch.share(batch.failed))
+	b.outliers.add(now, batch.share(b.countOutliers(batch.took)))
+	b.median = batch.took.Median()
 	b.judged = now
 	usual := b.usual()
 	if usual == 0 || !health.IsSlow(b.median, usual) {
@@ -113,13 +132,23 @@ func (b *baseline) add(now time.Time, took health.Histogram) {
 	} else if b.slowSince.IsZero() {
 		b.slowSince = now
 	}
-	b.learn(now, batch, usual)
+	b.learn(now, batch.took, usual)
 }
+
+// countOutliers ignores calls that are too long to have ended while the past was recorded, as some streams are.
+func (b *baseline) countOutliers(took health.Histogram) int64 {
+	if b.usual() == 0 {
+		return 0
+	}
+	return took.Between(b.outlierFrom(), b.learned.Sub(b.created)/4)
+}
+
+func (b *baseline) outlierFrom() time.Duration { return health.SlowFrom(b.past.Quantile(tailShare)) }
 
 // learn adds a batch to the past, unless it is slower: a growing queue would take the baseline with it.
 func (b *baseline) learn(now time.Time, batch health.Histogram, usual time.Duration) {
 	switch {
-	case usual == 0 || b.median <= 2*usual:
+	case usual == 0 || b.median <= 2*usual && b.outliers.rise.Part == 0:
 		b.past = b.past.Plus(batch)
 	case now.Sub(b.learned) >= memory:
 		b.past = slices.Clone(batch)
@@ -135,8 +164,34 @@ func (b *baseline) learn(now time.Time, batch health.Histogram, usual time.Durat
 	}
 }
 
-func (b *baseline) symptom(now time.Time, a *observe.Activity) (_ health.Symptom, found bool) {
-	s := health.Symptom{Subject: a.Name, Function: a.Name, Locs: a.Locs}
+// failures, cancellations and slowness each return a symptom, which is zero if there is none.
+func (b *baseline) failures(now time.Time, a *observe.Activity) (s health.Symptom) {
+	switch {
+	case b.streak.isSparse(now):
+		s.Kind = health.Down
+		s.Summary = "Every call of " + a.Name + " fails"
+		s.Detail = fmt.Sprintf("%d in a row have failed.", b.streak.length)
+		s.Since = b.streak.first
+	case b.failed.isUp(now) && b.failed.rise.Ratio() > health.ApplicationErrorShare:
+		s.Kind = health.Failing
+		s.Summary = a.Name + " fails"
+		s.Detail = b.failed.describe("end with an error")
+		s.Since = b.failed.riseBegan
+	}
+	return s
+}
+
+func (b *baseline) cancellations(now time.Time, a *observe.Activity) (s health.Symptom) {
+	if b.canceled.isUp(now) {
+		s.Kind = health.Canceled
+		s.Summary = "Callers give up on " + a.Name
+		s.Detail = b.canceled.describe("are canceled or disconnected, by them or a proxy")
+		s.Since = b.canceled.riseBegan
+	}
+	return s
+}
+
+func (b *baseline) slowness(now time.Time, a *observe.Activity) (s health.Symptom) {
 	usual, oldest := b.usual(), time.Duration(a.OldestMS*float64(time.Millisecond))
 	switch {
 	case !b.slowSince.IsZero() && now.Sub(b.judged) < verdictLife:
@@ -152,6 +207,11 @@ func (b *baseline) symptom(now time.Time, a *observe.Activity) (_ health.Symptom
 		s.Summary = a.Name + " may be hung"
 		s.Detail = fmt.Sprintf("A call has made no progress for %s, and most earlier ones took under %s.",
 			health.Duration(oldest), health.Duration(usual))
+	case b.outliers.isUp(now):
+		s.Kind = health.Slow
+		s.Summary = a.Name + " is slower than before"
+		s.Detail = b.outliers.describe("take over " + health.Duration(b.outlierFrom()))
+		s.Since = b.outliers.riseBegan
 	}
-	return s, s.Kind != ""
+	return s
 }

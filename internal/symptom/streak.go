@@ -1,7 +1,6 @@
 package symptom
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/health"
@@ -34,18 +33,12 @@ func (s *streak) add(now time.Time, a *observe.Activity) {
 	s.failed = failed
 }
 
-func (s *streak) symptom(now time.Time, a *observe.Activity) (_ health.Symptom, found bool) {
+// isSparse reports whether a streak goes on, with less than one call per second.
+func (s *streak) isSparse(now time.Time) bool {
 	lasted := s.last.Sub(s.first)
 	if s.length < minInARow || lasted < grace {
-		return health.Symptom{}, false
+		return false
 	}
 	interval := lasted / time.Duration(s.length-1)
-	showsInRates := interval < time.Second
-	if showsInRates || now.Sub(s.last) >= min(verdictLife+interval, memory) {
-		return health.Symptom{}, false
-	}
-	return health.Symptom{
-		Kind: health.Down, Subject: a.Name, Function: a.Name, Locs: a.Locs, Summary: "Every call of " + a.Name + " fails", Since: s.first,
-		Detail: fmt.Sprintf("%d in a row have failed.", s.length),
-	}, true
+	return interval >= time.Second && now.Sub(s.last) < min(verdictLife+3*interval, memory)
 }

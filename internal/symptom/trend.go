@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/health"
-	"github.com/mpreg/mpreg/internal/observe"
 )
 
 const (
@@ -13,71 +12,66 @@ const (
 	recentCalls = 100
 	pastCalls   = 5000
 
-	// The share of canceled calls must rise by excessShare, and by half of its earlier value.
+	// A share must rise by excessShare, and by half of its earlier value.
 	excessShare = 0.05
 )
 
-// cancellations finds out whether callers give up on a function more often than they used to. A cancellation is no error, and
-// is the normal end of some streams. The zero value is ready.
-type cancellations struct {
-	counted health.Share // the calls up to the latest batch
-	judged  time.Time
-	recent  float64
+// A trend finds out whether more calls of a function have some outcome than used to. A few cancellations, errors or slow calls
+// are normal, and a view that was just opened has seen too few calls to tell. The zero value is ready.
+type trend struct {
+	judged time.Time // the latest batch
+	seen   time.Time // the latest batch with the outcome
+	recent float64
 
 	// The calls since the share began to rise are kept out of the past, until they prove to be chance.
 	past, rise health.Share
 	riseBegan  time.Time
 }
 
-func (c *cancellations) add(now time.Time, a *observe.Activity) {
-	total := health.Share{Part: float64(a.Canceled + a.Late), Whole: float64(health.Histogram(a.Took).Count())}
-	if total.Whole < c.counted.Whole { // the function was registered again
-		*c = cancellations{}
+func (t *trend) add(now time.Time, batch health.Share) {
+	t.judged = now
+	if batch.Part > 0 {
+		t.seen = now
 	}
-	batch := total.Minus(c.counted)
-	if batch.Whole < minBatch {
-		return
+	earlier := min(t.past.Whole+t.rise.Whole, recentCalls)
+	t.recent += (batch.Ratio() - t.recent) * batch.Whole / (batch.Whole + earlier)
+	if t.rise.Whole == 0 {
+		t.riseBegan = now
 	}
-	c.counted = total
-	c.judged = now
-	c.recent += (batch.Ratio() - c.recent) * batch.Whole / min(total.Whole, batch.Whole+recentCalls)
-	if c.rise.Whole == 0 {
-		c.riseBegan = now
-	}
-	c.rise = c.rise.Plus(batch)
-	c.learn(now, max(c.recent, batch.Ratio()) < c.past.Ratio()+c.margin()/2)
+	t.rise = t.rise.Plus(batch)
+	t.learn(now, max(t.recent, batch.Ratio()) < t.past.Ratio()+t.margin()/2)
 }
 
 // learn ends a rise that has subsided, is chance, or has become usual.
-func (c *cancellations) learn(now time.Time, subsided bool) {
+func (t *trend) learn(now time.Time, subsided bool) {
 	switch {
-	case !c.hasRisen() && (subsided || c.rise.Whole >= c.past.Whole):
-		c.past = c.past.Plus(c.rise)
-	case now.Sub(c.riseBegan) >= memory:
-		c.past = c.rise
+	case !t.hasRisen() && (subsided || t.rise.Whole >= t.past.Whole):
+		t.past = t.past.Plus(t.rise)
+	case now.Sub(t.riseBegan) >= memory:
+		t.past = t.rise
 	case !subsided:
 		return
 	}
-	c.rise = health.Share{}
-	if c.past.Whole > pastCalls {
-		c.past = health.Share{Part: c.past.Ratio() * pastCalls, Whole: pastCalls}
+	t.rise = health.Share{}
+	if t.past.Whole > pastCalls {
+		t.past = health.Share{Part: t.past.Ratio() * pastCalls, Whole: pastCalls}
 	}
 }
 
-func (c *cancellations) margin() float64 { return excessShare + c.past.Ratio()/2 }
+func (t *trend) margin() float64 { return excessShare + t.past.Ratio()/2 }
 
-func (c *cancellations) hasRisen() bool {
-	return c.rise.Ratio() >= c.past.Ratio()+c.margin() && c.rise.Exceeds(c.past)
+func (t *trend) hasRisen() bool {
+	return t.rise.Ratio() >= t.past.Ratio()+t.margin() && t.rise.Exceeds(t.past)
 }
 
-func (c *cancellations) symptom(now time.Time, a *observe.Activity) (_ health.Symptom, found bool) {
-	brief := c.judged.Sub(c.riseBegan) < grace // as when a caller restarts
-	if !c.hasRisen() || brief || now.Sub(c.judged) >= verdictLife {
-		return health.Symptom{}, false
-	}
-	return health.Symptom{
-		Kind: health.Canceled, Subject: a.Name, Function: a.Name, Locs: a.Locs, Summary: "Callers give up on " + a.Name, Since: c.riseBegan,
-		Detail: fmt.Sprintf("They, or a proxy, cancel or disconnect from %.0f%% of its calls, against %.0f%% before.",
-			100*c.rise.Ratio(), 100*c.past.Ratio()),
-	}, true
+// isUp reports whether the share has risen, and has stayed there until now.
+func (t *trend) isUp(now time.Time) bool {
+	brief := t.seen.Sub(t.riseBegan) < grace // as when a caller restarts
+	ended := t.judged.Sub(t.seen) >= verdictLife/2 || now.Sub(t.judged) >= verdictLife
+	return t.hasRisen() && !brief && !ended
+}
+
+// describe words a rise. outcome is what the calls do.
+func (t *trend) describe(outcome string) string {
+	return fmt.Sprintf("%.0f%% of its calls %s, against %.0f%% before.", 100*t.rise.Ratio(), outcome, 100*t.past.Ratio())
 }

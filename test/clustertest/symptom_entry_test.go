@@ -282,7 +282,7 @@ func TestRareCallsThatAllFailAreAProblem(t *testing.T) {
 		testkit.Pass(time.Minute)
 		wantProblems(t, c.Node(0), "Every call of settle fails on node-1", "Every call of work fails on node-3")
 		broken.Store(false)
-		testkit.Pass(time.Minute)
+		testkit.Pass(90 * time.Second)
 		for _, n := range c.Nodes() {
 			if got := n.Server().Status().Symptoms; len(got) > 0 {
 				t.Errorf("after the repair, %s has %+v", n.Name(), got)
