@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"hash/crc32"
+	"log/slog"
 	"strconv"
 	"time"
 
@@ -21,6 +22,7 @@ const (
 // owner takes them from whoever had them, before it uses the shard.
 type counters struct {
 	node   *mpreg.Server
+	log    *slog.Logger
 	shards [shardCount]shard
 }
 
@@ -29,8 +31,8 @@ type shard struct {
 	counts map[string]int // nil unless this process holds the shard
 }
 
-func newCounters(node *mpreg.Server) (*counters, error) {
-	c := &counters{node: node}
+func newCounters(node *mpreg.Server, log *slog.Logger) (*counters, error) {
+	c := &counters{node: node, log: log}
 	for i := range c.shards {
 		c.shards[i].busy = make(chan struct{}, 1)
 	}

@@ -21,7 +21,7 @@ func newCluster(t *testing.T, n int) *mpregtest.Cluster {
 			return []mpreg.ServerOption{mpreg.WithLogger(slog.New(slog.DiscardHandler))}
 		}),
 		mpregtest.Setup(func(_ int, node *mpreg.Server) error {
-			c, err := newCounters(node)
+			c, err := newCounters(node, slog.New(slog.DiscardHandler))
 			following.Go(func() { c.followMembers(t.Context()) })
 			return err
 		}))

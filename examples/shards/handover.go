@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 
 	"github.com/mpreg/mpreg"
 )
@@ -73,7 +72,7 @@ func (c *counters) handOver(ctx context.Context) error {
 		c.use(ctx, id, func(s *shard) { held = s.counts != nil })
 		owner := c.owner(ctx, id)
 		if held && owner == "" && ctx.Err() == nil {
-			slog.Warn("no node can take a shard, so its counts will be lost", "shard", id)
+			c.log.Warn("no node can take a shard, so its counts will be lost", "shard", id)
 		}
 		if !held || owner == "" || owner == c.node.ID() {
 			id++
