@@ -279,11 +279,11 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	return p
 }
 
-// mayPersist reports whether callers have had a fault or a rejection repeatedly, and too few calls have followed to show that
-// it is now below ErrorShare. The rates miss such errors if the function is rarely called.
+// mayPersist reports whether calls have repeatedly had a fault or not run, and too few have followed to show that
+// this is now below ErrorShare. The rates miss such errors if the function is rarely called.
 func (f *function) mayPersist(s *Sample, e *RecentError) bool {
-	rejected := e.isRejection() && e.returned <= f.total.notRunEver // or else the function returns it
-	if e.returned < repeatedErrors || !e.isFault() && !rejected {
+	notRun := (e.isRejection() || e.isUnroutable()) && e.returned <= f.total.notRunEver // or else the function returns it
+	if e.returned < repeatedErrors || !e.isFault() && !notRun {
 		return false
 	}
 	quiet := s.Time.Sub(e.Time)

@@ -311,3 +311,20 @@ func TestLongDrainIsAProblem(t *testing.T) {
 		<-stopped
 	})
 }
+
+func TestProviderThatHasJustReturnedIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("f", func() {})
+		client := node.Client()
+		keepCalling(t, time.Second/2, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
+		testkit.Pass(time.Minute)
+		testkit.Must(t, node.Server().UnregisterAndWait(t.Context(), "f"))
+		testkit.Pass(5 * time.Second)
+		node.Server().MustRegister("f", func() {})
+		testkit.Pass(10 * time.Second)
+		wantProblems(t, node, "f has repeated errors")
+		testkit.Pass(time.Minute)
+		wantProblems(t, node, "f had errors")
+	})
+}
