@@ -14,6 +14,9 @@ const (
 	Hung     = "hung"
 	Down     = "down"
 	Limit    = "limit"
+	Changed  = "changed"
+	Idle     = "idle"
+	Surge    = "surge"
 )
 
 // Symptom mirrors mpreg.Symptom.
@@ -36,6 +39,12 @@ const (
 
 	// ApplicationErrorShare of its calls may end with errors that a healthy function returns.
 	ApplicationErrorShare = 0.1
+
+	// LongStream is the duration from which a stream is more than the parts of a result, or the snapshot of a subscription.
+	LongStream = 20 * time.Second
+
+	// IdleAfter is how long a function must have had no call to be idle.
+	IdleAfter = time.Minute
 
 	// A call may be hung if it has made no progress for hungAfter, and for HungFactor times as long as is usual.
 	hungAfter  = 5 * time.Second

@@ -186,3 +186,6 @@ func (e stoppedError) Error() string {
 }
 
 func (e stoppedError) Unwrap() error { return e.cause }
+
+// ErrAbandoned ends the calls that outlast a drain.
+var ErrAbandoned = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node stopped before the call finished")
