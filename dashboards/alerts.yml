@@ -94,7 +94,7 @@ groups:
           summary: Worker {{ $labels.command }} on {{ $labels.instance }} is in a crash loop
           description: It has crashed {{ $value }} times in 10 minutes. "mpreg status" shows its last exit, and the node's log has its output.
 
-      # The next four repeat what nodes find wrong with themselves. "mpreg top" and the web UI add the cause.
+      # The next five repeat what nodes find wrong with themselves. "mpreg top" and the web UI add the cause.
       - alert: MpregCallersRefused
         expr: mpreg_symptoms{kind=~"refused|canceled", subject!~"in_flight.*|max_concurrent"}
         for: 3m
@@ -132,6 +132,14 @@ groups:
           summary: "{{ $labels.instance }} has trouble with: {{ $labels.subject }}"
           description: Something that should work does not. "mpreg top" shows the details and the latest error.
 
+      - alert: MpregFunctionChanged
+        expr: max by (job, subject) (mpreg_symptoms{kind="changed"})
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }}"
+          description: Callers may get wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
+
       - alert: MpregNearLimit
         expr: mpreg_symptoms{kind="limit"}
         for: 3m
@@ -145,30 +153,35 @@ groups:
           sum by (job, function, instance, role, outcome)
             (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", function!="unknown", outcome!="canceled"}[5m]))
 
-      # No node sees the callers that cannot reach it. Traffic that had pauses, or has faded, may just have ended.
+      # No node sees the callers that cannot reach it. The calls of an idle node may have moved to another.
       - alert: MpregTrafficStopped
         expr: |
-          sum by (job) (mpreg:calls:rate5m) == 0
-            and count_over_time((sum by (job) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 1)[70m:1m]) >= 60
-            or sum by (job) (mpreg:calls:rate5m) == 0 and on (job) ALERTS{alertname="MpregTrafficStopped"}
+          max by (job, function) (label_replace(mpreg_symptoms{kind="idle"}, "function", "$1", "subject", "(.*)"))
+            and sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers"}[2m]) or mpreg_running_calls{function!~"mpreg[.].*|echos?|list_peers"}) == 0
+        for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.job }} has stopped getting calls"
-          description: It had steady traffic for an hour. Check the callers, and the DNS names and load balancers that they use.
+          summary: "{{ $labels.function }} has stopped getting calls"
+          description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
 
       # A burst of errors stays in a rate for 5 minutes, so those of a rolling restart would add up to one long
-      # failure. The alerts about errors therefore skip a function whose latest calls have all succeeded.
+      # failure. The alerts about errors therefore skip a function whose latest calls have all succeeded, and one
+      # whose only failures are long streams that a restart has ended.
       - record: mpreg:calls_recovered:rate2m
         expr: |
           sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])) > 0
             unless sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!~"ok|canceled"}[2m])) > 0
+            or sum by (job, function) (rate(mpreg_call_errors_total[5m])) == 0
 
       # What callers get can differ from the outcomes of calls: a request may be rejected before it has a call, and a result
       # may exceed its caller's size limit.
       - record: mpreg:call_errors:ratio2m
         expr: |
           clamp_max(sum by (job, function, kind) (rate(mpreg_call_errors_total[2m])) / on (job, function) group_left () (
-            sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!="canceled"}[2m]))
+            sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])
+              or rate(mpreg_call_errors_total{kind="rejected"}[2m]))
+              > sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!="canceled"}[2m]))
+              or sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!="canceled"}[2m]))
               or sum by (job, function) (rate(mpreg_call_errors_total[2m]))
           ), 1) and sum by (job, function, kind) (increase(mpreg_call_errors_total[5m])) >= 10
             unless on (job, function, kind) mpreg_call_errors_total{function="unknown", kind="unroutable"}

@@ -673,11 +673,47 @@ tests:
       - {series: 'mpreg_calls_total{job="short", instance="a", function="f", role="local", outcome="ok"}', values: 0x40 0+300x30 9000x30}
       - {series: 'mpreg_calls_total{job="moved", instance="a", function="f", role="local", outcome="ok"}', values: 0+300x70 21000x30}
       - {series: 'mpreg_calls_total{job="moved", instance="b", function="f", role="local", outcome="ok"}', values: 0x70 0+300x30}
+      - {series: 'mpreg_symptoms{job="steady", instance="a", kind="idle", subject="f"}', values: _x72 1x28}
+      - {series: 'mpreg_symptoms{job="moved", instance="a", kind="idle", subject="f"}', values: _x72 1x28}
     alert_rule_test:
       - eval_time: 100m
         alertname: MpregTrafficStopped
         exp_alerts:
-          - exp_labels: {job: steady, severity: warning}
+          - exp_labels: {job: steady, function: f, severity: warning}
             exp_annotations:
-              summary: steady has stopped getting calls
-              description: It had steady traffic for an hour. Check the callers, and the DNS names and load balancers that they use.
+              summary: f has stopped getting calls
+              description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
+
+  - name: a change that two nodes see, and a surge
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="changed", subject="f has a hot key"}', values: 1x5}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="b", kind="changed", subject="f has a hot key"}', values: 1x5}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="b", kind="surge", subject="f"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: MpregFunctionChanged
+        exp_alerts:
+          - exp_labels: {job: mpreg, subject: f has a hot key, severity: warning}
+            exp_annotations:
+              summary: f has a hot key
+              description: Callers may get wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
+
+  - name: subscriptions that a rolling restart ends
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="watch", role="forwarded", outcome="unavailable"}', values: 0+20x15}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="watch", kind="failed"}', values: 0x15}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 15m, exp_samples: []}
+
+  - name: half of the requests are rejected before they have a call
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+60x5}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="rejected"}', values: 0+60x5}
+    promql_expr_test:
+      - expr: mpreg:call_errors:ratio2m
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'mpreg:call_errors:ratio2m{job="mpreg", function="f", kind="rejected"}', value: 0.5}

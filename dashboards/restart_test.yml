@@ -67,6 +67,7 @@ tests:
       - {series: 'mpreg_missing_shards_total{job="mpreg", instance="c"}', values: 0x22 stale _ 0x45}
       - {series: 'mpreg_certificate_expiry_timestamp_seconds{job="mpreg", instance="c", certificate="node"}', values: 31536000x22 stale _ 31536000x45}
       - {series: 'mpreg_ignoring_calls{job="mpreg", instance="c", function="f"}', values: _x22 2 stale}
+      - {series: 'mpreg_running_calls{job="mpreg", instance="c", function="f"}', values: _x22 2 stale}
     promql_expr_test:
       - expr: count_over_time(ALERTS{alertstate="firing"}[1h])
         eval_time: 35m

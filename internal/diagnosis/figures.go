@@ -126,6 +126,7 @@ type Entry struct {
 	Figures  Figures
 	Loss     Loss
 	Callers  []string
+	Idle     bool
 	Shards   []Entry
 }
 
@@ -139,7 +140,7 @@ func entries(activity, increase []mpreg.Activity, seconds float64) []Entry {
 		a := &activity[i]
 		grown := increases.counterpart(a)
 		list[i] = Entry{
-			Function: a.Name, Locs: a.Locs, Figures: figuresOf(a, grown, seconds), Callers: a.Callers,
+			Function: a.Name, Locs: a.Locs, Figures: figuresOf(a, grown, seconds), Callers: a.Callers, Idle: a.Idle,
 			Loss:   Loss{Cause: a.Lost, Node: a.LostNode, Age: milliseconds(a.LostMS)},
 			Shards: entries(a.Shards, grown.Shards, seconds),
 		}

@@ -74,6 +74,8 @@ type function struct {
 	errors    []*RecentError      // newest first
 	described []mpreg.Description // if it was asked for
 	slowdowns []report
+	changes   []report
+	called    bool     // recently, on some node
 	stall     string   // what a node says of a stalled stream
 	callers   []string // the functions that wait for it
 
@@ -95,6 +97,7 @@ func (f *function) shard(locs []string) *shard {
 func (f *function) add(n *Node, e *Entry) {
 	f.count(n, &e.Figures)
 	f.callers = append(f.callers, e.Callers...)
+	f.called = f.called || e.Figures.Calls() > 0 || len(e.Figures.tookEver) > 0 && !e.Idle
 	parts := e.Shards
 	if len(parts) == 0 {
 		parts = []Entry{*e}
@@ -158,6 +161,9 @@ func functionsOf(s *Sample) []*function {
 		case r.Kind == health.Slow:
 			f := named(r.Function)
 			f.slowdowns = append(f.slowdowns, r)
+		case r.Kind == health.Changed, r.Kind == health.Idle:
+			f := named(r.Function)
+			f.changes = append(f.changes, r)
 		case r.Cause != "":
 			named(r.Function).stall = r.Cause
 		}

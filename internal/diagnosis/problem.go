@@ -107,24 +107,42 @@ func Diagnose(s *Sample) []*Problem {
 	problems = append(problems, unknownProblems(s, unknown)...)
 	problems = filter(problems, func(p *Problem) bool { return p != nil })
 	explainEffects(problems, known)
+	explainOverload(s, problems)
 	slices.SortStableFunc(problems, func(a, b *Problem) int {
 		return cmp.Or(a.rank()-b.rank(), len(a.causes)-len(b.causes), b.latest.Compare(a.latest))
 	})
-	seen := make(map[string]bool) // a node and a rule can find the same problem
+	return mergeRepeated(problems)
+}
+
+// mergeRepeated keeps the first problem of each key, because a node and a rule can find the same. It adds the nodes of the others.
+func mergeRepeated(problems []*Problem) []*Problem {
+	byKey := make(map[string]*Problem)
 	return slices.DeleteFunc(problems, func(p *Problem) bool {
-		repeated := seen[p.Key]
-		seen[p.Key] = true
-		return repeated
+		first := byKey[p.Key]
+		if first == nil {
+			byKey[p.Key] = p
+			return false
+		}
+		named, count := setOf(first.NodeIDs), len(first.Nodes)
+		for i, id := range p.NodeIDs {
+			if count > 0 && !named[id] && p.Kind != Recent {
+				first.NodeIDs = append(first.NodeIDs, id)
+				first.Nodes = append(first.Nodes, p.Nodes[i])
+			}
+		}
+		first.Title += after("and on", first.Nodes[count:])
+		return true
 	})
 }
 
 // problems applies the rules for functions. A rule that finds nothing returns nil.
 func (f *function) problems(s *Sample) []*Problem {
 	errors := append(f.noProvider(s), f.unroutable(s), f.failing(s), f.timedOut(), f.rejected())
-	if cmp.Or(errors...) == nil {
+	hasErrors := cmp.Or(errors...) != nil
+	if !hasErrors {
 		errors = append(errors, f.earlierErrors(s))
 	}
-	return append(errors, f.hung(), f.slow())
+	return slices.Concat(errors, []*Problem{f.hung(), f.slow()}, f.changed(s, hasErrors))
 }
 
 // A finding is a problem of a function, before it is worded with its location.

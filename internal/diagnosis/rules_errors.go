@@ -275,6 +275,12 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	if f.mayPersist(s, e) {
 		p.Kind = Failing
 		p.Title = FunctionLabel(f.name) + " has repeated errors"
+		switch { // the key that it has whenever the rates show it
+		case e.isTimeout():
+			p.Key = f.key(TimedOut)
+		case e.isRejection() && f.total.notRunEver > 0:
+			p.Key = f.key(Rejected)
+		}
 	}
 	return p
 }

@@ -25,11 +25,18 @@ func reportsOf(s *Sample) (list []report) {
 
 // aboutFunction reports whether the rules for functions cover r.
 func (r report) aboutFunction() bool {
-	return r.Function != "" && (r.Kind == health.Slow || r.Kind == health.Hung)
+	return r.Function != "" && slices.Contains([]string{health.Slow, health.Hung, health.Changed, health.Idle, health.Surge}, r.Kind)
 }
 
 // fromProvider reports whether r is about the runs of a function, and not its workers or the calls that a node forwards.
 func (r report) fromProvider() bool { return r.Subject == r.Function }
+
+func (r report) began(s *Sample) string {
+	if r.Since.IsZero() {
+		return ""
+	}
+	return "It began " + age(s.Time.Sub(r.Since)) + " ago."
+}
 
 // symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.
 func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
@@ -60,9 +67,7 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 				f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)
 			}
 		}
-		if !first.Since.IsZero() {
-			p.Detail = sentences(p.Detail, "It began "+age(s.Time.Sub(first.Since))+" ago.")
-		}
+		p.Detail = sentences(p.Detail, first.began(s))
 		var nodes []*Node
 		for _, r := range byKey[key] {
 			nodes = append(nodes, r.node)

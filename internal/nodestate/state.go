@@ -36,6 +36,7 @@ type State struct {
 	Failures    observe.Failures
 	Forwarded   observe.Timings // of successful calls to other nodes
 	Checks      observe.Timings // of authentication and authorization, which no function's time includes
+	Samples     observe.Samples
 	Refusals    observe.Refusals
 
 	urls    atomic.Pointer[[]string] // best first; nil until the node listens

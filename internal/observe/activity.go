@@ -22,6 +22,7 @@ type Activity struct {
 	Running  int      `json:"running,omitempty"`
 	OldestMS float64  `json:"oldest_ms,omitempty"`
 	Callers  []string `json:"callers,omitempty"`
+	Idle     bool     `json:"idle,omitempty"`
 
 	Errors     int64 `json:"errors,omitempty"`
 	Unroutable int64 `json:"unroutable,omitempty"`

@@ -2,9 +2,6 @@ package observe
 
 import (
 	"math/rand/v2"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -16,8 +13,7 @@ const (
 
 // Timings counts the calls that a node waits for, by how long they took. The zero value is ready, and safe for concurrent use.
 type Timings struct {
-	byFunction sync.Map // of *Runs, whose shards are the first locs of the calls
-	functions  atomic.Int32
+	functions perFunction[Runs] // whose shards are the first locs of the calls
 }
 
 // Add counts a call.
@@ -29,15 +25,10 @@ func (t *Timings) Add(function string, locs []string, d time.Duration) {
 		}
 		weight = fastSample
 	}
-	found, ok := t.byFunction.Load(function)
-	if !ok {
-		if t.functions.Load() >= maxFunctions {
-			return
-		}
-		t.functions.Add(1)
-		found, _ = t.byFunction.LoadOrStore(strings.Clone(function), new(Runs))
+	runs := t.functions.get(function)
+	if runs == nil {
+		return
 	}
-	runs, _ := found.(*Runs)
 	h := runs.Of(ShardOf(nil, locs, false))
 	for range weight {
 		h.Add(d)
@@ -47,9 +38,7 @@ func (t *Timings) Add(function string, locs []string, d time.Duration) {
 // Activity returns the histograms.
 func (t *Timings) Activity() []Activity {
 	var report Report
-	for key, value := range t.byFunction.Range {
-		function, _ := key.(string)
-		runs, _ := value.(*Runs)
+	for function, runs := range t.functions.all {
 		runs.AddTo(&report, function, nil)
 	}
 	return report.List()

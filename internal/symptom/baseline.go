@@ -121,9 +121,9 @@ func (b *baseline) add(now time.Time, all calls) {
 		return
 	}
 	b.counted = all
-	b.canceled.add(now, batch.share(batch.canceled))
-	b.failed.add(now, batch.share(batch.failed))
-	b.outliers.add(now, batch.share(b.countOutliers(batch.took)))
+	b.canceled.add(now, batch.share(batch.canceled), harmThreshold)
+	b.failed.add(now, batch.share(batch.failed), harmThreshold)
+	b.outliers.add(now, batch.share(b.countOutliers(batch.took)), harmThreshold)
 	b.median = batch.took.Median()
 	b.judged = now
 	usual := b.usual()

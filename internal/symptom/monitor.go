@@ -50,6 +50,7 @@ type Monitor struct {
 	since           map[key]time.Time // of the latest findings
 	runs, forwarded baselines         // of the calls that ran here, and elsewhere
 	checks          baselines
+	changes         changes
 	auditDropped    int64
 	auditDroppedAt  time.Time // when that last grew
 }
@@ -73,6 +74,7 @@ func (m *Monitor) Start(ctx context.Context) (stop func()) {
 			select {
 			case <-ticker.C:
 				m.sample()
+				m.followChanges()
 			case <-ctx.Done():
 				return
 			}
@@ -122,7 +124,14 @@ func (m *Monitor) sample() []health.Symptom {
 		s.Function = ""
 		list = append(list, s)
 	}
-	return list
+	return append(list, m.changes.symptoms...)
+}
+
+func (m *Monitor) followChanges() {
+	activity := m.Engine.Activity()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.changes.update(time.Now(), m.Node.Samples.Take(), activity)
 }
 
 // refusals finds the callers that are turned away before they make a call, or because a function is full.

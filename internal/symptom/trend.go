@@ -7,33 +7,41 @@ import (
 	"github.com/mpreg/mpreg/internal/health"
 )
 
+// The past is an average over about pastCalls calls. The present is one over as many as have recentCases cases at the margin.
 const (
-	// Shares are averages over about this many calls.
-	recentCalls = 100
 	pastCalls   = 5000
-
-	// A share must rise by excessShare, and by half of its earlier value.
-	excessShare = 0.05
+	recentCases = 5
 )
+
+// A threshold says when a share has risen: it is factor times its earlier value and margin more, for at least delay.
+type threshold struct {
+	margin, factor float64
+	delay          time.Duration
+}
+
+// harmThreshold applies to cancellations, errors and slow calls. A shorter rise may come from a restart.
+var harmThreshold = threshold{margin: 0.05, factor: 1.5, delay: grace}
 
 // A trend finds out whether more calls of a function have some outcome than used to. A few cancellations, errors or slow calls
 // are normal, and a view that was just opened has seen too few calls to tell. The zero value is ready.
 type trend struct {
+	limit  threshold
 	judged time.Time // the latest batch
 	seen   time.Time // the latest batch with the outcome
-	recent float64
+	recent float64   // the share at the end of the rise
 
 	// The calls since the share began to rise are kept out of the past, until they prove to be chance.
 	past, rise health.Share
 	riseBegan  time.Time
 }
 
-func (t *trend) add(now time.Time, batch health.Share) {
+func (t *trend) add(now time.Time, batch health.Share, limit threshold) {
+	t.limit = limit
 	t.judged = now
 	if batch.Part > 0 {
 		t.seen = now
 	}
-	earlier := min(t.past.Whole+t.rise.Whole, recentCalls)
+	earlier := min(t.rise.Whole, recentCases/limit.margin)
 	t.recent += (batch.Ratio() - t.recent) * batch.Whole / (batch.Whole + earlier)
 	if t.rise.Whole == 0 {
 		t.riseBegan = now
@@ -58,7 +66,7 @@ func (t *trend) learn(now time.Time, subsided bool) {
 	}
 }
 
-func (t *trend) margin() float64 { return excessShare + t.past.Ratio()/2 }
+func (t *trend) margin() float64 { return t.limit.margin + (t.limit.factor-1)*t.past.Ratio() }
 
 func (t *trend) hasRisen() bool {
 	return t.rise.Ratio() >= t.past.Ratio()+t.margin() && t.rise.Exceeds(t.past)
@@ -66,7 +74,7 @@ func (t *trend) hasRisen() bool {
 
 // isUp reports whether the share has risen, and has stayed there until now.
 func (t *trend) isUp(now time.Time) bool {
-	brief := t.seen.Sub(t.riseBegan) < grace // as when a caller restarts
+	brief := t.seen.Sub(t.riseBegan) < t.limit.delay
 	ended := t.judged.Sub(t.seen) >= verdictLife/2 || now.Sub(t.judged) >= verdictLife
 	return t.hasRisen() && !brief && !ended
 }

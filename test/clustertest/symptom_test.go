@@ -25,8 +25,8 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// problemsAt returns the titles that a view shows when it has just been opened at a node.
-func problemsAt(t *testing.T, n *mpregtest.Node) (titles []string) {
+// diagnoseAt returns the problems that a view shows when it has just been opened at a node.
+func diagnoseAt(t *testing.T, n *mpregtest.Node) []*diagnosis.Problem {
 	t.Helper()
 	s := survey.Survey{Client: n.Server().Client(), Timeout: time.Second}
 	_, err := s.Sample(t.Context())
@@ -34,7 +34,12 @@ func problemsAt(t *testing.T, n *mpregtest.Node) (titles []string) {
 	testkit.Pass(time.Second)
 	sample, err := s.Sample(t.Context())
 	testkit.Must(t, err)
-	for _, p := range diagnosis.Diagnose(sample) {
+	return diagnosis.Diagnose(sample)
+}
+
+func problemsAt(t *testing.T, n *mpregtest.Node) (titles []string) {
+	t.Helper()
+	for _, p := range diagnoseAt(t, n) {
 		titles = append(titles, p.Title)
 	}
 	return titles

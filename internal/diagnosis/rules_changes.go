@@ -1,0 +1,36 @@
+package diagnosis
+
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/health"
+)
+
+// changed returns what nodes have found changed in the function's calls. They may only have forwarded those, so the title
+// names none. If the function already has a problem with errors, a new error says nothing more.
+func (f *function) changed(s *Sample, hasErrors bool) (problems []*Problem) {
+	for _, r := range f.changes {
+		if r.Kind == health.Idle && f.called || r.Cause != "" && hasErrors {
+			continue
+		}
+		p := &Problem{Key: r.Summary, Kind: Kind(r.Kind), Title: r.Summary, Function: f.name, Message: r.Cause}
+		p.Detail = sentences("Seen by "+r.node.Member.Name+":", r.Detail, r.began(s))
+		if r.Cause != "" {
+			p.Key = f.key(Failing)
+			f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return health.Fingerprint(e.Name, e.Message) == r.Cause }}, p)
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// explainOverload adds a surge of calls to the problems that it may cause: that of the same function, or else any.
+func explainOverload(s *Sample, problems []*Problem) {
+	surges := filter(reportsOf(s), func(r report) bool { return r.Kind == health.Surge })
+	for _, p := range problems {
+		if len(surges) > 0 && slices.Contains([]Kind{Slow, TimedOut, Rejected, health.Limit, health.Canceled}, p.Kind) {
+			r := surges[max(slices.IndexFunc(surges, func(r report) bool { return r.Function == p.Function }), 0)]
+			p.Detail += " " + r.Summary + " on " + r.node.Member.Name + " " + age(s.Time.Sub(r.Since)) + " ago."
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package dispatch
+
+import (
+	"net"
+	"strings"
+	"unique"
+
+	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// beginSample decides whether an attempt is sampled. It reads the arguments now, because the function may come to own them.
+func (c *call) beginSample(a *attempt) {
+	if strings.HasPrefix(c.command.Function, "mpreg.") {
+		return
+	}
+	a.sampler = c.request.job.Node.Samples.Select(c.command.Function)
+	if a.sampler == nil {
+		return
+	}
+	a.arguments = observe.Digest{}
+	args, kwargs := c.Arguments()
+	for _, v := range args {
+		a.arguments.Add(v.Bytes())
+	}
+	for _, v := range kwargs {
+		a.arguments.Add(v.Bytes())
+	}
+}
+
+// endSample records the outcome of a sampled attempt, unless that was canceled or its result has stayed with its provider.
+func (c *call) endSample(a *attempt, chained bool) {
+	j, sampler := c.request.job, a.sampler
+	a.sampler = nil
+	if j.Canceled(c.Scope()) || chained || wire.LeaseOf(a.value) != nil {
+		return
+	}
+	node := j.Node.Name()
+	if a.pick.Target.Value == nil {
+		node = c.request.dispatcher.Cluster.NameOf(a.pick.Member())
+	}
+	var result observe.Digest
+	var class string
+	if a.err == nil {
+		result.Add(a.value.Bytes())
+	} else {
+		e := rpcerr.From(a.err)
+		class = health.Fingerprint(e.Code.String(), e.Message)
+	}
+	sampler.Add(&observe.Sample{
+		Arguments: a.arguments, Result: result, Key: c.query.Key, Error: class, Stream: c.Streams(), Items: c.Items(),
+		Node: node, Loc: intern(observe.ShardOf(nil, c.command.Locs, c.command.Sharded)), Source: intern(c.source()),
+	})
+}
+
+// source returns the function or host that has made the call, if this node knows it.
+func (c *call) source() string {
+	j := c.request.job
+	if j.Request.Nesting != nil {
+		return j.Request.Nesting.Outermost
+	}
+	if j.Origin.Node != "" || j.Origin.Peer == "" {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(j.Origin.Peer)
+	return host
+}
+
+// intern returns a shared copy of s, which may be part of a large message.
+func intern(s string) string { return unique.Make(s).Value() }

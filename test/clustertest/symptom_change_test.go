@@ -1,0 +1,146 @@
+package clustertest_test
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// wantExplained checks that a problem is listed, with some words in its detail or message.
+func wantExplained(t *testing.T, n *mpregtest.Node, title, words string) {
+	t.Helper()
+	var all []string
+	for _, p := range diagnoseAt(t, n) {
+		if p.Title == title && strings.Contains(p.Detail+p.Message, words) {
+			return
+		}
+		all = append(all, p.Title, p.Detail, p.Message)
+	}
+	t.Errorf("got %q, want %q with %q", all, title, words)
+}
+
+func TestChangedCallsAreProblems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var broken atomic.Bool
+		c := mpregtest.NewCluster(t, 4, mpregtest.Seeds(1), mpregtest.Latency(time.Millisecond))
+		for _, n := range c.Nodes()[1:3] {
+			n.Server().MustRegister("price", func(id int) int {
+				testkit.Pass(30 * time.Millisecond)
+				return id
+			})
+			n.Server().MustRegister("account", func(id int) error {
+				switch {
+				case id%31 == 0:
+					return fmt.Errorf("user %d not found", id)
+				case id%21 == 0 && broken.Load():
+					return fmt.Errorf("tenant %d has no schema", id)
+				}
+				return nil
+			})
+			n.Server().MustRegister("export", func() iter.Seq2[int, error] {
+				if broken.Load() {
+					return slices.All(make([]error, 2))
+				}
+				return slices.All(make([]error, 6))
+			})
+		}
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		var ids atomic.Int64
+		keepCalling(t, 200*time.Millisecond, func(ctx context.Context) {
+			id := ids.Add(1)
+			_, _ = client.Call(ctx, "price", id)
+			_, _ = client.Call(ctx, "account", id)
+			for range client.Stream(ctx, "export") {
+			}
+		})
+		testkit.Pass(2 * time.Minute)
+		wantProblems(t, c.Node(0))
+
+		broken.Store(true)
+		c.Node(3).Server().MustRegister("price", func(int) int { return 0 })
+		testkit.Pass(2 * time.Minute)
+		wantExplained(t, c.Node(1), "price keeps returning the same result", "run on node-3")
+		wantExplained(t, c.Node(1), "account has a new error", "has no schema")
+		wantExplained(t, c.Node(1), "export has shorter streams", "against 0% before")
+
+		broken.Store(false)
+		testkit.Must(t, c.Node(3).Stop())
+		testkit.Pass(80 * time.Second)
+		wantProblems(t, c.Node(0))
+	})
+}
+
+func TestCallsThatStopAreAProblemUnlessTheyMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("f", func() {}) }))
+		client := c.Node(0).Client()
+		callOn := func(node string) {
+			for range 40 {
+				_, err := client.With(mpreg.OnNode(node)).Call(t.Context(), "f")
+				testkit.Must(t, err)
+				testkit.Pass(3 * time.Second)
+			}
+			wantProblems(t, c.Node(0))
+		}
+		callOn("node-0")
+		callOn("node-1")
+		testkit.Pass(70 * time.Second)
+		wantProblems(t, c.Node(0), "f has stopped getting calls")
+		callOn("node-1")
+	})
+}
+
+func TestSurgeExplainsOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		c.Node(1).Server().MustRegister("stock", mpreg.Func(func() { testkit.Pass(30 * time.Millisecond) }, mpreg.MaxConcurrent(1)))
+		c.Node(0).Server().MustRegister("checkout", func(ctx context.Context, lookups int) {
+			var calls sync.WaitGroup
+			for range lookups {
+				calls.Go(func() { _, _ = mpreg.FromContext(ctx).Call(ctx, "stock") })
+			}
+			calls.Wait()
+		})
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		var extra atomic.Int64
+		keepCalling(t, time.Second, func(ctx context.Context) { _, _ = client.Call(ctx, "checkout", 1+extra.Load()) })
+		testkit.Pass(2 * time.Minute)
+		extra.Store(24)
+		testkit.Pass(40 * time.Second)
+		wantExplained(t, c.Node(0), "stock is slower than before on node-1", "Calls of stock by checkout rose from")
+	})
+}
+
+func TestSubscriptionsThatARestartEndsAreNoProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.DrainTimeout = 5 * time.Second }))
+		provider := c.Node(1)
+		restartAfter := func(d time.Duration) {
+			subscribe(t, c.Node(0).Client(), 1e6, time.Second)
+			testkit.Pass(d)
+			_ = provider.Stop()
+			provider.Restart()
+			provider.Server().MustRegister("ticks", ticks)
+			c.WaitConverged()
+		}
+		provider.Server().MustRegister("ticks", ticks)
+		c.WaitConverged()
+		restartAfter(time.Minute)
+		wantProblems(t, c.Node(0))
+		restartAfter(time.Second)
+		wantProblems(t, c.Node(0), "ticks had errors")
+	})
+}
