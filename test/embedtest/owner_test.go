@@ -331,6 +331,8 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 		owns   bool
 	}{
 		"wrong path":              {status: 404},
+		"catch-all page":          {status: 200},
+		"redirect":                {status: 302},
 		"wrong middleware":        {status: 500, peers: self},
 		"first host with a node":  {status: 404, peers: self, owns: true},
 		"proxy without a backend": {status: 502, owns: true},
@@ -351,6 +353,9 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 					testkit.Must(t, err)
 				} else {
 					wantRejection(t, "a sharded call", err, mpreg.Unavailable)
+				}
+				if owners, err := s.Owners(t.Context(), "where", "1", 1); (err == nil) != tt.owns {
+					t.Errorf("got the owners %v and the error %v", owners, err)
 				}
 				if !s.Status().Ready {
 					t.Error("the node is not ready, which would stall a rollout")
