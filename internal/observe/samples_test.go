@@ -1,0 +1,25 @@
+package observe
+
+import "testing"
+
+func TestBusyFunctionIsSampledEvenly(t *testing.T) {
+	const calls = 100_000
+	var s Samples
+	for i := range int64(calls) {
+		if sampler := s.Select("busy"); sampler != nil {
+			sampler.Add(&Sample{Items: i})
+		}
+	}
+	s.Select("rare").Add(new(Sample))
+	taken := s.Take()
+	busy := taken["busy"]
+	if len(busy.Samples) > maxSamples || busy.Calls < calls/3 || busy.Calls > 3*calls || taken["rare"].Calls != 1 {
+		t.Errorf("%d samples stand for %d calls, and the rare function has %d", len(busy.Samples), busy.Calls, taken["rare"].Calls)
+	}
+	if middle := busy.Samples[len(busy.Samples)/2].Items; middle < calls/10 || middle > calls*9/10 {
+		t.Errorf("the middle sample is call %d of %d", middle, calls)
+	}
+	if s.Select("busy") == nil {
+		t.Error("the next batch starts at a reduced rate")
+	}
+}
