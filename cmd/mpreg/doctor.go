@@ -55,7 +55,7 @@ type checkup struct {
 	URL   string    `json:"url"`
 	Steps []finding `json:"steps"`
 
-	// The first URL that passes every step has the problems of the cluster, or the reason why they are unknown.
+	// The first URL of each cluster that passes every step has its problems, or the reason why they are unknown.
 	Problems        []overview.Problem `json:"problems,omitzero"`
 	ProblemsMissing string             `json:"problems_missing,omitempty"`
 }
@@ -71,14 +71,13 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 		return err
 	}
 	var all []checkup
-	surveyed := false
+	var clusters surveyedClusters
 	for text := range strings.SplitSeq(c.URL, ",") {
 		patient := examination{target: c.target, tls: config}
 		patient.URL = strings.TrimSpace(text)
 		d := checkup{URL: patient.URL, Steps: patient.run(ctx)}
-		if !surveyed && !d.failed() {
-			d.addProblems(ctx, &patient.target)
-			surveyed = true
+		if !d.failed() {
+			clusters.addProblems(ctx, &patient.target, &d)
 		}
 		all = append(all, d)
 		if ctx.Err() != nil {

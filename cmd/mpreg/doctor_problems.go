@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/internal/diagnosis"
@@ -20,10 +22,16 @@ const (
 	doctorSamples  = 11
 )
 
-// addProblems samples the cluster behind the URL.
-func (d *checkup) addProblems(ctx context.Context, t *target) {
+// surveyedClusters remembers the clusters whose problems are listed. The zero value has none.
+type surveyedClusters struct {
+	firstURL string
+	members  []string // IDs of the live ones
+}
+
+// addProblems samples the cluster behind the URL, unless an earlier URL has led to it.
+func (c *surveyedClusters) addProblems(ctx context.Context, t *target, d *checkup) {
 	var err error
-	d.Problems, err = findProblems(ctx, t)
+	d.Problems, err = c.findProblems(ctx, t)
 	if denied(err, "mpreg.peers") {
 		d.ProblemsMissing = "this caller may not call mpreg.peers"
 	} else if err != nil {
@@ -31,13 +39,36 @@ func (d *checkup) addProblems(ctx context.Context, t *target) {
 	}
 }
 
-func findProblems(ctx context.Context, t *target) ([]overview.Problem, error) {
+func (c *surveyedClusters) findProblems(ctx context.Context, t *target) ([]overview.Problem, error) {
 	client, err := t.client()
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	return observe(ctx, &survey.Survey{Client: client, Timeout: t.limit(), Node: t.Node})
+	separate := c.addMembers(ctx, client.With(mpreg.Timeout(t.limit())))
+	if c.firstURL != "" && !separate {
+		return nil, nil
+	}
+	c.firstURL = cmp.Or(c.firstURL, t.URL)
+	problems, err := observe(ctx, &survey.Survey{Client: client, Timeout: t.limit(), Node: t.Node})
+	if separate {
+		title := t.URL + " is not in the cluster of " + c.firstURL
+		const detail = "Callers get different data from the two. Compare their cluster IDs and seeds."
+		problems = append(problems, overview.Problem{Kind: health.Down, Severity: "critical", Title: title, Detail: detail, Text: title + ". " + detail})
+	}
+	return problems, err
+}
+
+// addMembers reports whether the client's cluster shares no live member with the earlier ones.
+func (c *surveyedClusters) addMembers(ctx context.Context, client *mpreg.Client) (separate bool) {
+	members, _ := mpreg.Call[[]mpreg.Member](ctx, client, "mpreg.peers") // the survey reports an error
+	members = slices.DeleteFunc(members, func(m mpreg.Member) bool { return m.State != mpreg.MemberAlive })
+	separate = len(members) > 0 && len(c.members) > 0
+	for i := range members {
+		separate = separate && !slices.Contains(c.members, members[i].ID)
+		c.members = append(c.members, members[i].ID)
+	}
+	return separate
 }
 
 // observe samples a cluster for as short a time as shows its problems.

@@ -42,3 +42,15 @@ func TestDoctorFailsOnProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorFindsSeparateClusters(t *testing.T) {
+	t.Parallel()
+	empty := func(func(string, any, ...string)) {}
+	first, second := startNode(t, empty), startNode(t, empty)
+	for url, separate := range map[string]bool{first: false, second: true} {
+		got := execute(t.Context(), "", "doctor", "--url", first+","+url)
+		if got.status != exitOK || strings.Contains(got.out, url+" is not in the cluster of "+first) != separate {
+			t.Errorf("%+v, want separate clusters: %v", got, separate)
+		}
+	}
+}
