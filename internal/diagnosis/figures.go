@@ -98,9 +98,16 @@ func (f *Figures) failsOften() bool {
 func (f *Figures) runsFailOften(all *Figures) bool {
 	runs := *f
 	runs.Errors = 0
-	current := health.Share{Part: f.Failures * f.seconds, Whole: f.Runs * f.seconds}
-	rest := all.unsuccessful().Minus(f.unsuccessful())
-	return runs.failsOften() && (current.Exceeds(rest) || f.unsuccessful().Exceeds(rest))
+	return runs.failsOften() && f.failsMoreThan(all.unsuccessful().Minus(f.unsuccessful()))
+}
+
+// failsMoreThan reports whether the current runs, or all so far, exceed a share of failures by more than chance.
+func (f *Figures) failsMoreThan(usual health.Share) bool {
+	return f.failedRuns().Exceeds(usual) || f.unsuccessful().Exceeds(usual)
+}
+
+func (f *Figures) failedRuns() health.Share {
+	return health.Share{Part: f.Failures * f.seconds, Whole: f.Runs * f.seconds}
 }
 
 // unsuccessful returns the share of all runs so far that did not succeed.

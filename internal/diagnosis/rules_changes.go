@@ -17,6 +17,7 @@ func (f *function) changed(s *Sample, hasErrors bool) (problems []*Problem) {
 		p.Detail = sentences("Seen by "+r.node.Member.Name+":", r.Detail, r.began(s))
 		if r.Cause != "" {
 			p.Key = f.key(Failing)
+			p.Quotes = true
 			f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return health.Fingerprint(e.Name, e.Message) == r.Cause }}, p)
 		}
 		problems = append(problems, p)

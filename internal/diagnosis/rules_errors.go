@@ -138,6 +138,7 @@ func (f *function) failing(s *Sample) *Problem {
 	}
 	faults := filter(f.errors, func(e *RecentError) bool { return e.isFault() && s.Time.Sub(e.Time) < RecentFor })
 	worstNode, worstShard := f.worstShares(faults)
+	nodes, worstNode := f.failingNodes(s, faults, worstNode)
 	worst := max(worstNode, worstShard)
 	if len(faults) > 0 || all.failsOften() {
 		worst = max(worst, share(all.ownErrors(), all.Calls()))
@@ -145,9 +146,6 @@ func (f *function) failing(s *Sample) *Problem {
 	if worst < ErrorShare {
 		return nil
 	}
-	// Background errors elsewhere must not dilute the location.
-	const dilution = 4
-	nodes := f.nodesWhere(func(x *Figures) bool { return x.failedShare() > worstNode/dilution })
 	shards := f.affectedShards(func(x *Figures) bool { return x.failedShare() > worstShard/dilution })
 	names := setOf(nodeNames(nodes))
 	return f.problem(&finding{
@@ -158,6 +156,38 @@ func (f *function) failing(s *Sample) *Problem {
 			return !other && (len(names) == 0 || names[e.Node])
 		},
 	})
+}
+
+// A node or shard is named if it has at least 1/dilution of the worst share of failures. Others have background errors.
+const dilution = 4
+
+// failingNodes returns the nodes that fail, and their share of failed runs. A sample has few calls, so a fault that all nodes
+// have may hit only one. Those that have just had the same fault count too, unless chance does not explain the difference.
+func (f *function) failingNodes(s *Sample, faults []*RecentError, worst float64) ([]*Node, float64) {
+	nodes := f.nodesWhere(func(x *Figures) bool { return x.failedShare() > worst/dilution })
+	var named Figures
+	for _, n := range nodes {
+		named.Add(f.onNode[n])
+	}
+	names, codes := setOf(nodeNames(nodes)), make(map[mpreg.Code]bool)
+	for _, e := range faults {
+		codes[e.Code] = codes[e.Code] || names[e.Node]
+	}
+	peers := make(map[string]bool) // by name
+	for _, e := range faults {
+		peers[e.Node] = peers[e.Node] || codes[e.Code] && !names[e.Node] && s.Time.Sub(e.Time) < repairedAfter
+	}
+	pooled := named.failedRuns()
+	for n, x := range f.onNode {
+		if peers[n.Member.Name] && !named.failsMoreThan(x.unsuccessful()) {
+			nodes = append(nodes, n)
+			pooled = pooled.Plus(x.failedRuns())
+		}
+	}
+	if pooled != named.failedRuns() {
+		return nodes, pooled.Ratio()
+	}
+	return nodes, worst
 }
 
 // worstShares returns the largest shares of failed runs on a node and at a shard, unless chance explains them. faults are

@@ -83,11 +83,13 @@ export class ProblemList {
     /** @param {Problem} problem */
     const fresh = ({ ended = now }) => now - ended < keepEndedMS;
     const found = new Map(problems.map((problem) => [problem.key, problem]));
+    const failing = new Set(problems.filter(({ quotes, kind }) => quotes && kind !== "recent").map(({ fun }) => fun));
     const known = this.entries.map((old) => {
       const entry = found.get(old.key);
       found.delete(old.key);
       // An earlier error that is no longer listed is too old, or has become part of a current problem.
-      return entry ?? { ...old, ended: old.kind === "recent" ? 0 : old.ended ?? now };
+      const absorbed = old.kind === "recent" || old.quotes && old.ended === undefined && failing.has(old.fun);
+      return entry ?? { ...old, ended: absorbed ? 0 : old.ended ?? now };
     });
     this.entries = [...known, ...found.values()];
     if (!isBeingRead(this.#container) || this.entries.length > 2 * maxEntries) {
