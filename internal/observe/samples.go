@@ -21,6 +21,7 @@ type Sample struct {
 	Items             int64
 
 	Node, Loc string // where it ran
+	Caller    string // the name of its identity
 	Source    string // the calling function or host; empty if it is unknown
 }
 

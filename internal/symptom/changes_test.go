@@ -41,9 +41,11 @@ func TestProfile(t *testing.T) {
 		"no change":         {},
 		"growth":            {1, func(s *sample) { s.Result.Size *= 2 }, ""},
 		"a few large calls": {0.03, func(s *sample) { s.Arguments.Size = 1e7 }, ""},
+		"another model":     {0.6, func(s *sample) { s.Loc, s.Result.Size = "small", 1 }, ""},
+		"another caller":    {0.6, func(s *sample) { s.Caller, s.Key = "importer", 1 }, ""},
 		"more usual errors": {0.03, func(s *sample) { s.Error = "usual" }, ""},
 		"a rare new error":  {0.003, func(s *sample) { s.Error = "new" }, ""},
-		"a new error":       {0.05, func(s *sample) { s.Error = "new" }, "f has a new error"},
+		"a new error":       {0.05, func(s *sample) { s.Error = "new" }, "f has a new or more frequent error"},
 		"empty results":     {0.6, func(s *sample) { s.Result.Size = 1 }, "f returns much smaller results"},
 		"large results":     {0.3, func(s *sample) { s.Result.Size = 1e6 }, "f returns much larger results"},
 		"large arguments":   {0.3, func(s *sample) { s.Arguments.Size = 1e6 }, "f gets much larger arguments"},
@@ -52,7 +54,7 @@ func TestProfile(t *testing.T) {
 		"a hot key":         {0.6, func(s *sample) { s.Key = 1 }, "f has a hot key"},
 	} {
 		for seed := range uint64(10) {
-			var p profile
+			var c changes
 			var reported time.Duration
 			random, start := rand.New(rand.NewPCG(seed, 0)), time.Now()
 			for at := time.Duration(0); at < 40*time.Minute; at += sampleInterval {
@@ -63,8 +65,8 @@ func TestProfile(t *testing.T) {
 						tt.change(&batch[i])
 					}
 				}
-				p.add(start.Add(at), batch)
-				for _, s := range p.symptoms(start.Add(at), "f") {
+				c.update(start.Add(at), map[string]observe.Batch{"f": {Samples: batch}}, nil)
+				for _, s := range c.symptoms {
 					if s.Summary != tt.want {
 						t.Fatalf("%s, seed %d, at %v: %+v", name, seed, at, s)
 					}

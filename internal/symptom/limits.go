@@ -1,16 +1,9 @@
 package symptom
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"math"
 	"os"
-	"path"
-	"runtime/metrics"
 	"strconv"
-	"strings"
-	"syscall"
 
 	"github.com/mpreg/mpreg/internal/health"
 )
@@ -19,6 +12,12 @@ import (
 const (
 	nearLimit = 0.85
 	atLimit   = 0.98
+)
+
+// It is also near if it has grown for leakMinutes, at a rate that exhausts it within warningMinutes.
+const (
+	leakMinutes    = 3
+	warningMinutes = 20
 )
 
 // usage is how much of a resource is used. A limit of 0 is none, or is unknown.
@@ -31,76 +30,88 @@ func (u usage) share() float64 {
 	return float64(u.used) / float64(u.limit)
 }
 
-func (m *Monitor) limits() (list []health.Symptom) {
+// A resource is something of which a node or worker has a limited amount.
+type resource struct {
+	subject, name, unit string
+	usage
+}
+
+func (m *Monitor) resources() []resource {
 	cfg, root := &m.Node.Config, os.DirFS("/")
 	running, bytes := m.Admission.Usage()
-	for _, r := range []struct {
-		subject, name, unit string
-		usage
-	}{
+	list := []resource{
 		{"memory", "Memory", " MiB", mebibytes(cgroupMemory(root))},
+		{"process_memory", "The memory of the process (ulimit)", " MiB", mebibytes(processMemory(root, "self"))},
 		{"heap", "The Go heap (GOMEMLIMIT)", " MiB", mebibytes(liveHeap())},
-		{"file_descriptors", "The number of file descriptors", "", fileDescriptors(root)},
+		{"file_descriptors", "The number of file descriptors", "", fileDescriptors(root, "self")},
 		{"links", "The number of connections (MPREG_MAX_LINKS)", "", usage{int64(m.Sessions.Len()), int64(cfg.MaxLinks)}},
 		{"in_flight", "The number of requests (MPREG_MAX_IN_FLIGHT)", "", usage{running, int64(cfg.MaxInFlight)}},
 		{"in_flight_bytes", "The memory of requests (MPREG_MAX_IN_FLIGHT_BYTES)", " bytes", usage{bytes, cfg.MaxInFlightBytes}},
-	} {
-		if r.share() >= nearLimit {
-			list = append(list, health.Symptom{
-				Kind: health.Limit, Subject: r.subject, Critical: r.share() >= atLimit,
-				Summary: r.name + " is near its limit", Detail: fmt.Sprintf("%d of %d%s are in use.", r.used, r.limit, r.unit),
-			})
+	}
+	for id, command := range m.Supervisor.Processes() {
+		pid := strconv.Itoa(id)
+		worker := "worker " + command + " (pid " + pid + ")"
+		list = append(list,
+			resource{"worker_memory", "The memory of " + worker, " MiB", mebibytes(processMemory(root, pid))},
+			resource{"worker_file_descriptors", "The number of file descriptors of " + worker, "", fileDescriptors(root, pid)})
+	}
+	return list
+}
+
+func (m *Monitor) limits() []health.Symptom {
+	resources := m.resources()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.growth.symptoms(resources)
+}
+
+func (m *Monitor) followGrowth() {
+	resources := m.resources()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.growth = m.growth.with(resources)
+}
+
+// growth holds the use of each resource in the latest minutes, by its name.
+type growth map[string][]int64
+
+func (g growth) with(resources []resource) growth {
+	next := make(growth, len(resources))
+	for _, r := range resources {
+		past := g[r.name]
+		next[r.name] = append(past[max(len(past)-leakMinutes, 0):], r.used)
+	}
+	return next
+}
+
+// perMinute returns the least that r has grown in each of the latest minutes. A single step is no leak.
+func (g growth) perMinute(r resource) int64 {
+	past := g[r.name]
+	if len(past) <= leakMinutes || r.used < past[leakMinutes-1] {
+		return 0
+	}
+	least := r.used
+	for i := range leakMinutes {
+		least = min(least, past[i+1]-past[i])
+	}
+	return max(least, 0)
+}
+
+func (g growth) symptoms(resources []resource) (list []health.Symptom) {
+	for _, r := range resources {
+		rate := g.perMinute(r)
+		if r.limit <= 0 || r.share() < nearLimit && r.used+rate*warningMinutes < r.limit {
+			continue
 		}
+		detail := fmt.Sprintf("%d of %d%s are in use.", r.used, r.limit, r.unit)
+		if rate > 0 {
+			detail += fmt.Sprintf(" That grows by %d%s a minute.", rate, r.unit)
+		}
+		list = append(list, health.Symptom{
+			Kind: health.Limit, Subject: r.subject, Critical: r.share() >= atLimit, Summary: r.name + " is near its limit", Detail: detail,
+		})
 	}
 	return list
 }
 
 func mebibytes(u usage) usage { return usage{u.used >> 20, u.limit >> 20} }
-
-// liveHeap compares only live objects with the limit, because the runtime lets garbage fill it.
-func liveHeap() usage {
-	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
-	metrics.Read(samples)
-	return usage{int64(samples[0].Value.Uint64()), int64(min(samples[1].Value.Uint64(), math.MaxInt64))}
-}
-
-// cgroupMemory returns the memory of the node's container or service on Linux, with its workers. It omits the page cache,
-// which the kernel reclaims.
-func cgroupMemory(root fs.FS) usage {
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
-	for _, v := range []struct{ controller, mount, limit, anonymous string }{
-		{"::", "sys/fs/cgroup", "memory.max", "anon "},
-		{":memory:", "sys/fs/cgroup/memory", "memory.limit_in_bytes", "total_rss "},
-	} {
-		_, rest, _ := strings.Cut(string(groups), v.controller)
-		own, _, _ := strings.Cut(rest, "\n")
-		for _, dir := range []string{path.Join(v.mount, own), v.mount} { // a container may have its own group at the mount
-			if limit := readNumber(root, path.Join(dir, v.limit), ""); limit > 0 {
-				return usage{readNumber(root, path.Join(dir, "memory.stat"), v.anonymous), limit}
-			}
-		}
-	}
-	return usage{}
-}
-
-// fileDescriptors returns those of the process on Linux.
-func fileDescriptors(root fs.FS) usage {
-	open, err := fs.ReadDir(root, "proc/self/fd")
-	limit := descriptorLimit()
-	if errors.Is(err, syscall.EMFILE) {
-		return usage{limit, limit}
-	}
-	return usage{int64(len(open)), limit}
-}
-
-// readNumber returns the number that follows a prefix on a line of a file, or 0.
-func readNumber(root fs.FS, name, prefix string) int64 {
-	data, _ := fs.ReadFile(root, name)
-	for line := range strings.Lines(string(data)) {
-		if text, ok := strings.CutPrefix(line, prefix); ok {
-			n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-			return n
-		}
-	}
-	return 0
-}

@@ -51,6 +51,7 @@ type Monitor struct {
 	runs, forwarded baselines         // of the calls that ran here, and elsewhere
 	checks          baselines
 	changes         changes
+	growth          growth
 	auditDropped    int64
 	auditDroppedAt  time.Time // when that last grew
 }
@@ -70,11 +71,15 @@ func (m *Monitor) Start(ctx context.Context) (stop func()) {
 	sampling.Go(func() {
 		ticker := time.NewTicker(sampleInterval)
 		defer ticker.Stop()
+		minutes := time.NewTicker(time.Minute)
+		defer minutes.Stop()
 		for {
 			select {
 			case <-ticker.C:
 				m.sample()
 				m.followChanges()
+			case <-minutes.C:
+				m.followGrowth()
 			case <-ctx.Done():
 				return
 			}

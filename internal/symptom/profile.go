@@ -23,10 +23,12 @@ var (
 
 type sample = observe.Sample
 
-// A profile finds out whether the calls of a function have changed, although they are neither slow nor fail often. It includes
-// those that the node forwards, so it also judges a provider that has no past of its own. The zero value is ready.
+// A profile finds out whether the calls of a workload have changed, although they are neither slow nor fail often. It includes
+// those that the node forwards, so it also judges a provider that has no past of its own.
 type profile struct {
-	pending []sample // too few to judge
+	created, updated time.Time
+
+	pending []sample
 	judged  int
 	usual   norms
 
@@ -50,8 +52,8 @@ func (c *change) add(now time.Time, found []*sample, all int, limit threshold) {
 	}
 }
 
-func (p *profile) add(now time.Time, samples []sample) {
-	p.pending = append(p.pending, samples...)
+// update judges the pending samples, if there are enough.
+func (p *profile) update(now time.Time) {
 	if len(p.pending) < minBatch {
 		return
 	}
@@ -65,6 +67,7 @@ func (p *profile) add(now time.Time, samples []sample) {
 	p.addErrors(now, byError, len(p.pending))
 	p.judged = min(p.judged+len(p.pending), pastCalls)
 	p.pending = nil
+	p.updated = now
 }
 
 func (p *profile) addSuccesses(now time.Time, batch []*sample) {
@@ -100,25 +103,24 @@ func (p *profile) addErrors(now time.Time, byClass map[string][]*sample, all int
 	}
 }
 
-// symptoms returns the first trait and the first class of errors that have become frequent.
+// symptoms returns the first trait and the classes of errors that have become frequent.
 func (p *profile) symptoms(now time.Time, function string) (list []health.Symptom) {
 	report := func(c *change, summary, outcome, cause string) {
+		if !c.isUp(now) || c.riseBegan.Sub(p.created) < changeAfter { // the first calls may be a warm-up
+			return
+		}
 		list = append(list, health.Symptom{
 			Kind: health.Changed, Subject: function + " " + summary, Function: function, Summary: function + " " + summary,
 			Detail: c.describe(outcome) + c.origin.describe(), Cause: cause, Since: c.riseBegan,
 		})
 	}
 	for i := range p.traits {
-		if p.traits[i].isUp(now) {
+		if len(list) == 0 {
 			report(&p.traits[i], traits[i].summary, traits[i].outcome, "")
-			break
 		}
 	}
-	for _, class := range slices.Sorted(maps.Keys(p.errors)) {
-		if p.errors[class].isUp(now) {
-			report(p.errors[class], "has a new error", "end with it", class)
-			break
-		}
+	for class, c := range p.errors {
+		report(c, "has a new or more frequent error", "end with it", class)
 	}
 	return list
 }

@@ -72,7 +72,7 @@ func TestChangedCallsAreProblems(t *testing.T) {
 		c.Node(3).Server().MustRegister("price", func(int) int { return 0 })
 		testkit.Pass(2 * time.Minute)
 		wantExplained(t, c.Node(1), "price keeps returning the same result", "run on node-3")
-		wantExplained(t, c.Node(1), "account has a new error", "has no schema")
+		wantExplained(t, c.Node(1), "account has a new or more frequent error", "has no schema")
 		wantExplained(t, c.Node(1), "export has shorter streams", "against 0% before")
 
 		broken.Store(false)
@@ -142,5 +142,28 @@ func TestSubscriptionsThatARestartEndsAreNoProblem(t *testing.T) {
 		wantProblems(t, c.Node(0))
 		restartAfter(time.Second)
 		wantProblems(t, c.Node(0), "ticks had errors")
+	})
+}
+
+func TestProblemOfAllNodesNamesAll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			return s.Register("f", func(id int) error {
+				if id%10 == 0 {
+					return &mpreg.Error{Code: mpreg.Unavailable, Message: "no database"}
+				}
+				return nil
+			})
+		}))
+		client := c.Node(0).Client()
+		var ids atomic.Int64
+		keepCalling(t, 90*time.Millisecond, func(ctx context.Context) {
+			id := ids.Add(1)
+			_, _ = client.With(mpreg.OnNode(fmt.Sprint("node-", id%3))).Call(ctx, "f", id)
+		})
+		testkit.Pass(20 * time.Second)
+		for range 5 {
+			wantProblems(t, c.Node(0), "f fails on node-0, node-1, node-2")
+		}
 	})
 }

@@ -51,7 +51,8 @@ func (c *call) endSample(a *attempt, chained bool) {
 	}
 	sampler.Add(&observe.Sample{
 		Arguments: a.arguments, Result: result, Key: c.query.Key, Error: class, Stream: c.Streams(), Items: c.Items(),
-		Node: node, Loc: intern(observe.ShardOf(nil, c.command.Locs, c.command.Sharded)), Source: intern(c.source()),
+		Node: node, Loc: intern(observe.ShardOf(nil, c.command.Locs, c.command.Sharded)),
+		Caller: intern(j.Origin.Identity.Name), Source: intern(c.source()),
 	})
 }
 
