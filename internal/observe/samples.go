@@ -41,29 +41,40 @@ func (d *Digest) Add(data []byte) {
 }
 
 // Samples keeps a random sample of each function's calls. The zero value is ready, and safe for concurrent use.
-type Samples struct{ functions perFunction[Sampler] }
+type Samples struct{ functions perFunction[sampler] }
 
-// A Sampler holds the samples of one function. Whenever it is full, it drops half of them and halves its rate.
-type Sampler struct {
+// A sampler holds the samples of one function. Whenever it is full, it drops half of them and halves its rate.
+type sampler struct {
 	halvings atomic.Uint32
 
 	mu   sync.Mutex
 	list []Sample
 }
 
-// Select returns the sampler that wants to know the outcome of a call, or nil. It takes no lock.
-func (s *Samples) Select(function string) *Sampler {
-	sampler := s.functions.get(function)
-	if sampler == nil || rand.Uint32()&(1<<sampler.halvings.Load()-1) != 0 {
-		return nil
-	}
-	return sampler
+// A Selection says whether a call is sampled. The zero value is one that is not.
+type Selection struct {
+	sampler *sampler
+	draw    uint32
 }
 
-// Add records a call that was selected.
-func (s *Sampler) Add(sample *Sample) {
+// Select decides about a call that begins. It takes no lock.
+func (s *Samples) Select(function string) Selection {
+	return Selection{s.functions.get(function), rand.Uint32()}
+}
+
+// Wanted reports whether the call is within the current sampling rate, which may fall while it runs.
+func (c Selection) Wanted() bool {
+	return c.sampler != nil && c.draw&(1<<c.sampler.halvings.Load()-1) == 0
+}
+
+// Add records a call that is Wanted.
+func (c Selection) Add(sample *Sample) {
+	s := c.sampler
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if !c.Wanted() {
+		return
+	}
 	s.list = append(s.list, *sample)
 	if len(s.list) >= maxSamples {
 		s.list = slices.DeleteFunc(s.list, func(Sample) bool { return rand.IntN(2) == 0 })

@@ -5,9 +5,13 @@ import "testing"
 func TestBusyFunctionIsSampledEvenly(t *testing.T) {
 	const calls = 100_000
 	var s Samples
-	for i := range int64(calls) {
-		if sampler := s.Select("busy"); sampler != nil {
-			sampler.Add(&Sample{Items: i})
+	running := make([]Selection, calls/10) // many begin before the first ends
+	for first := 0; first < calls; first += len(running) {
+		for i := range running {
+			running[i] = s.Select("busy")
+		}
+		for i, call := range running {
+			call.Add(&Sample{Items: int64(first + i)})
 		}
 	}
 	s.Select("rare").Add(new(Sample))
@@ -19,7 +23,7 @@ func TestBusyFunctionIsSampledEvenly(t *testing.T) {
 	if middle := busy.Samples[len(busy.Samples)/2].Items; middle < calls/10 || middle > calls*9/10 {
 		t.Errorf("the middle sample is call %d of %d", middle, calls)
 	}
-	if s.Select("busy") == nil {
+	if !s.Select("busy").Wanted() {
 		t.Error("the next batch starts at a reduced rate")
 	}
 }

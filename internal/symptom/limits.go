@@ -14,7 +14,7 @@ const (
 	atLimit   = 0.98
 )
 
-// It is also near if it has grown for leakMinutes, at a rate that exhausts it within warningMinutes.
+// It is also near if it has grown by half in leakMinutes, at a rate that exhausts it within warningMinutes.
 const (
 	leakMinutes    = 3
 	warningMinutes = 20
@@ -84,10 +84,10 @@ func (g growth) with(resources []resource) growth {
 	return next
 }
 
-// perMinute returns the least that r has grown in each of the latest minutes. A single step is no leak.
+// perMinute returns the least that r has grown in each of the latest minutes. Neither noise nor a single step is a leak.
 func (g growth) perMinute(r resource) int64 {
 	past := g[r.name]
-	if len(past) <= leakMinutes || r.used < past[leakMinutes-1] {
+	if len(past) <= leakMinutes || 2*r.used < 3*past[0] {
 		return 0
 	}
 	least := r.used

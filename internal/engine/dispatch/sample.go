@@ -2,10 +2,10 @@ package dispatch
 
 import (
 	"net"
-	"strings"
 	"unique"
 
 	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -13,13 +13,11 @@ import (
 
 // beginSample decides whether an attempt is sampled. It reads the arguments now, because the function may come to own them.
 func (c *call) beginSample(a *attempt) {
-	if strings.HasPrefix(c.command.Function, "mpreg.") {
+	selection := c.request.job.Node.Samples.Select(c.command.Function)
+	if !selection.Wanted() || c.request.dispatcher.Offers.IsBuiltin(c.command.Function) {
 		return
 	}
-	a.sampler = c.request.job.Node.Samples.Select(c.command.Function)
-	if a.sampler == nil {
-		return
-	}
+	a.selection = selection
 	a.arguments = observe.Digest{}
 	args, kwargs := c.Arguments()
 	for _, v := range args {
@@ -32,14 +30,14 @@ func (c *call) beginSample(a *attempt) {
 
 // endSample records the outcome of a sampled attempt, unless that was canceled or its result has stayed with its provider.
 func (c *call) endSample(a *attempt, chained bool) {
-	j, sampler := c.request.job, a.sampler
-	a.sampler = nil
+	j, selection := c.request.job, a.selection
+	a.selection = observe.Selection{}
 	if j.Canceled(c.Scope()) || chained || wire.LeaseOf(a.value) != nil {
 		return
 	}
 	node := j.Node.Name()
 	if a.pick.Target.Value == nil {
-		node = c.request.dispatcher.Cluster.NameOf(a.pick.Member())
+		node = c.request.dispatcher.Cluster.NodeName(a.pick.Target.Node.ID)
 	}
 	var result observe.Digest
 	var class string
@@ -47,13 +45,21 @@ func (c *call) endSample(a *attempt, chained bool) {
 		result.Add(a.value.Bytes())
 	} else {
 		e := rpcerr.From(a.err)
+		if isOfRestart(e) {
+			return
+		}
 		class = health.Fingerprint(e.Code.String(), e.Message)
 	}
-	sampler.Add(&observe.Sample{
+	selection.Add(&observe.Sample{
 		Arguments: a.arguments, Result: result, Key: c.query.Key, Error: class, Stream: c.Streams(), Items: c.Items(),
 		Node: node, Loc: intern(observe.ShardOf(nil, c.command.Locs, c.command.Sharded)),
 		Caller: intern(j.Origin.Identity.Name), Source: intern(c.source()),
 	})
+}
+
+// isOfRestart reports whether a healthy restart causes errors like e. If they reach callers, the rules for rates apply.
+func isOfRestart(e *rpcerr.Error) bool {
+	return e.Code == rpcerr.Unavailable && (e.Executed == rpcerr.ExecutedNo || e.Message == nodestate.ErrAbandoned.Message)
 }
 
 // source returns the function or host that has made the call, if this node knows it.
