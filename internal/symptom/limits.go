@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/health"
 )
@@ -14,7 +15,7 @@ const (
 	atLimit   = 0.98
 )
 
-// It is also near if it has grown by half in leakMinutes, at a rate that exhausts it within warningMinutes.
+// It is also near if it has grown by half over leakMinutes or more, at a rate that exhausts it within warningMinutes.
 const (
 	leakMinutes    = 3
 	warningMinutes = 20
@@ -72,14 +73,20 @@ func (m *Monitor) followGrowth() {
 	m.growth = m.growth.with(resources)
 }
 
-// growth holds the use of each resource in the latest minutes, by its name.
+// growth holds the use of each resource in each minute since it began to rise, by its name.
 type growth map[string][]int64
 
 func (g growth) with(resources []resource) growth {
 	next := make(growth, len(resources))
 	for _, r := range resources {
 		past := g[r.name]
-		next[r.name] = append(past[max(len(past)-leakMinutes, 0):], r.used)
+		switch {
+		case len(past) > 0 && r.used <= past[len(past)-1]:
+			past = nil
+		case len(past) >= int(memory/time.Minute):
+			past = past[1:]
+		}
+		next[r.name] = append(past, r.used)
 	}
 	return next
 }
@@ -91,10 +98,10 @@ func (g growth) perMinute(r resource) int64 {
 		return 0
 	}
 	least := r.used
-	for i := range leakMinutes {
-		least = min(least, past[i+1]-past[i])
+	for i := len(past) - leakMinutes; i < len(past); i++ {
+		least = min(least, past[i]-past[i-1])
 	}
-	return max(least, 0)
+	return least
 }
 
 func (g growth) symptoms(resources []resource) (list []health.Symptom) {

@@ -15,6 +15,7 @@ func TestGrowthTowardALimit(t *testing.T) {
 		"a slow leak near its end": {[]int64{850, 851}, true},
 		"a model that is loaded":   {[]int64{20, 21, 700, 701, 702}, false},
 		"a cache that has filled":  {[]int64{100, 300, 500, 700, 700}, false},
+		"a long leak":              {[]int64{350, 400, 450, 500, 550, 600, 650}, true},
 		"noise":                    {[]int64{500, 530, 560, 590}, false},
 		"varying load":             {[]int64{100, 500, 200, 600, 700}, false},
 	} {
