@@ -130,7 +130,9 @@ func mergeRepeated(problems []*Problem) []*Problem {
 				first.Nodes = append(first.Nodes, p.Nodes[i])
 			}
 		}
-		first.Title += after("and on", first.Nodes[count:])
+		if len(first.Nodes) > count {
+			first.Detail += " It also affects " + abbreviate(first.Nodes[count:]) + "."
+		}
 		return true
 	})
 }
@@ -142,7 +144,7 @@ func (f *function) problems(s *Sample) []*Problem {
 	if !hasErrors {
 		errors = append(errors, f.earlierErrors(s))
 	}
-	return slices.Concat(errors, []*Problem{f.hung(), f.slow()}, f.changed(s, hasErrors))
+	return slices.Concat(errors, []*Problem{f.hung(), f.slow(s)}, f.changed(s, hasErrors))
 }
 
 // A finding is a problem of a function, before it is worded with its location.

@@ -41,8 +41,8 @@ func (f *function) hung() *Problem {
 }
 
 // slow finds shards or nodes that are much slower than the rest, or else than they used to be.
-func (f *function) slow() *Problem {
-	if found := cmp.Or(f.slowShards(), f.slowNodes(), f.slowerThanBefore()); found != nil {
+func (f *function) slow(s *Sample) *Problem {
+	if found := cmp.Or(f.slowShards(), f.slowNodes(), f.slowerThanBefore(s)); found != nil {
 		return f.problem(found)
 	}
 	return nil
@@ -82,7 +82,7 @@ func (f *function) slowNodes() *finding {
 	return found
 }
 
-func (f *function) slowerThanBefore() *finding {
+func (f *function) slowerThanBefore(s *Sample) *finding {
 	if len(f.slowdowns) == 0 {
 		return nil
 	}
@@ -93,14 +93,26 @@ func (f *function) slowerThanBefore() *finding {
 		found.predicate += " for callers"
 		found.detail = "It runs no slower at its providers, so look at the network to them, and at the CPU of these nodes."
 	}
-	found.detail = sentences(reports[0].Detail, found.detail)
+	found.detail = sentences(reports[0].Detail, found.detail, reports[0].began(s))
 	slow := make(map[string]bool)
 	for _, r := range reports {
 		found.nodes = append(found.nodes, r.node)
 		slow[Key("", r.Locs)] = true
 	}
 	found.shards = f.shardsWhere(func(s *shard) bool { return slow[Key("", s.locs)] })
+	if first := reports[0]; first.fromProvider() && f.byLocs[Key("", first.Locs)] != nil {
+		found.nodes = append(found.nodes, f.byLocs[Key("", first.Locs)].asSlowAs(first.node)...)
+	}
 	return found
+}
+
+// asSlowAs returns the nodes that have always been about as slow as n has become. They have no faster past to compare with.
+func (g *group) asSlowAs(n *Node) []*Node {
+	own := g.onNode[n]
+	if own == nil || !health.IsSlow(own.Took.Median(), own.tookEver.Fastest()/2) { // only some of its calls are slow
+		return nil
+	}
+	return g.nodesWhere(func(x *Figures) bool { return 2*x.usual() > own.Took.Median() })
 }
 
 // A comparison finds the slow ones among the shards or the nodes of a function. If no call has finished recently, it

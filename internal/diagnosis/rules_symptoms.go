@@ -35,7 +35,13 @@ func (r report) began(s *Sample) string {
 	if r.Since.IsZero() {
 		return ""
 	}
-	return "It began " + age(s.Time.Sub(r.Since)) + " ago."
+	text := "It began " + age(s.Time.Sub(r.Since)) + " ago"
+	for i := range r.node.Status.Workers {
+		if w := &r.node.Status.Workers[i]; r.Function != "" && r.Since.Sub(w.Started).Abs() < 2*RateWindow {
+			return text + ", when worker " + w.Command + " was started."
+		}
+	}
+	return text + "."
 }
 
 // symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.

@@ -17,7 +17,22 @@ func TestSymptoms(t *testing.T) {
 	slow := func(name string) mpreg.Symptom {
 		return mpreg.Symptom{Kind: "slow", Subject: name, Function: name, Detail: "Figures."}
 	}
+	slowSince := slow("f")
+	slowSince.Since = ago(time.Minute)
+	replaced := withSymptoms(alive("a", ran("f", 99, ms12)), slowSince)
+	replaced.Status.Workers = []mpreg.WorkerStatus{{Command: "old.py", Started: ago(time.Hour)}, {Command: "new.py", Started: ago(65 * time.Second)}}
+	failing := func(name, kind string) node {
+		return withSymptoms(alive(name, ran("f", 99, ms12)), mpreg.Symptom{Kind: kind, Subject: "f", Function: "f", Summary: "f fails", Detail: "Figures."})
+	}
 	check(t, map[string]scenario{
+		"a new worker": {
+			[]node{replaced},
+			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago, when worker new.py was started."},
+		},
+		"nodes that fail in different ways": {
+			[]node{failing("a", "down"), failing("b", "failing")},
+			[]string{"warning: f fails on a. Figures. It also affects b."},
+		},
 		"one problem for all nodes": {
 			[]node{withSymptoms(alive("a"), refused), withSymptoms(alive("b"), critical), alive("c")},
 			[]string{"critical: Callers are refused on a, b. 9 times. It began 1 min ago. [no keys]"},

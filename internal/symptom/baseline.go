@@ -50,6 +50,7 @@ type baseline struct {
 	slowSince time.Time // zero unless that was slow
 
 	canceled, failed, outliers trend
+	excess                     trend // of errors over what is normal, because a bad release fails from its start
 	streak                     streak
 }
 
@@ -123,6 +124,8 @@ func (b *baseline) add(now time.Time, all calls) {
 	b.counted = all
 	b.canceled.add(now, batch.share(batch.canceled), harmThreshold)
 	b.failed.add(now, batch.share(batch.failed), harmThreshold)
+	b.excess.past = health.Share{Part: health.ApplicationErrorShare * pastCalls, Whole: pastCalls}
+	b.excess.add(now, batch.share(batch.failed), threshold{margin: 0.02, factor: 1, delay: grace})
 	b.outliers.add(now, batch.share(b.countOutliers(batch.took)), harmThreshold)
 	b.median = batch.took.Median()
 	b.judged = now
@@ -177,6 +180,10 @@ func (b *baseline) failures(now time.Time, a *observe.Activity) (s health.Sympto
 		s.Summary = a.Name + " fails"
 		s.Detail = b.failed.describe("end with an error")
 		s.Since = b.failed.riseBegan
+	case b.excess.isUp(now) && b.failed.past.Ratio() > health.ApplicationErrorShare:
+		s.Kind = health.Failing
+		s.Summary = a.Name + " fails"
+		s.Detail = fmt.Sprintf("%.0f%% of its calls end with an error.", 100*b.excess.rise.Ratio())
 	}
 	return s
 }

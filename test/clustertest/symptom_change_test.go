@@ -167,3 +167,69 @@ func TestProblemOfAllNodesNamesAll(t *testing.T) {
 		}
 	})
 }
+
+// TestErrorsFromTheStartAreAProblem has no better past, and too few errors for the rates of a view that was just opened.
+func TestErrorsFromTheStartAreAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mpregtest.NewCluster(t, 1).Node(0)
+		for function, percent := range map[string]int64{"broken": 15, "normal": 8} {
+			var calls atomic.Int64
+			n.Server().MustRegister(function, func() error {
+				if calls.Add(percent)%100 < percent {
+					return fmt.Errorf("%s has no template", function)
+				}
+				return nil
+			})
+			keepCalling(t, 100*time.Millisecond, func(ctx context.Context) { _, _ = n.Server().Client().Call(ctx, function) })
+		}
+		testkit.Pass(3 * time.Minute)
+		wantProblems(t, n, "broken fails on node-0")
+		wantExplained(t, n, "broken fails on node-0", "no template")
+	})
+}
+
+func TestSlowNodeWithoutAPastSharesTheProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("f", testkit.Pass) }))
+		start := time.Now()
+		for i, n := range c.Nodes() {
+			client := n.Client().With(mpreg.OnNode(n.Name()))
+			keepCalling(t, 200*time.Millisecond, func(ctx context.Context) {
+				if time.Since(start) > 10*time.Second {
+					_, _ = client.Call(ctx, "f", 300*time.Millisecond)
+				} else if i == 0 {
+					_, _ = client.Call(ctx, "f", 10*time.Millisecond)
+				}
+			})
+		}
+		testkit.Pass(time.Minute)
+		wantExplained(t, c.Node(0), "f is slower than before on node-0, node-1", "It began")
+	})
+}
+
+// TestRestartsOfManyNodesChangeNothing moves clients with different models between nodes, which changes the mix of each.
+func TestRestartsOfManyNodesChangeNothing(t *testing.T) {
+	testkit.Large(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 20, mpregtest.Latency(time.Millisecond), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+			predict := func(id int) string { return fmt.Sprintf("%*d", 10+i%2*10_000, id) }
+			return s.Register("predict", mpreg.Func(predict, mpreg.Idempotent()), fmt.Sprint("model=", i%2))
+		}))
+		var ids atomic.Int64
+		for model := range 2 {
+			client := c.ClientOf([]int{1 + model, 2 + model}).With(mpreg.At(fmt.Sprint("model=", model)))
+			keepCalling(t, 200*time.Millisecond, func(ctx context.Context) {
+				if _, err := client.Call(ctx, "predict", ids.Add(1)); err != nil && ctx.Err() == nil {
+					t.Error(err)
+				}
+			})
+		}
+		testkit.Pass(80 * time.Second)
+		for _, n := range c.Nodes()[1:4] {
+			testkit.Must(t, n.Stop())
+			n.Restart()
+			testkit.Pass(80 * time.Second)
+			wantProblems(t, c.Node(0))
+		}
+	})
+}
