@@ -36,6 +36,7 @@ func (c *surveyedClusters) addProblems(ctx context.Context, t *target, d *checku
 		d.ProblemsMissing = "this caller may not call mpreg.peers"
 	} else if err != nil {
 		d.ProblemsMissing = strings.TrimPrefix(err.Error(), "mpreg: ")
+		*c = surveyedClusters{} // so that the next URL is tried
 	}
 }
 

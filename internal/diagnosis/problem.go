@@ -116,25 +116,32 @@ func Diagnose(s *Sample) []*Problem {
 
 // mergeRepeated keeps the first problem of each key, because a node and a rule can find the same. It adds the nodes of the others.
 func mergeRepeated(problems []*Problem) []*Problem {
-	byKey := make(map[string]*Problem)
-	return slices.DeleteFunc(problems, func(p *Problem) bool {
-		first := byKey[p.Key]
-		if first == nil {
-			byKey[p.Key] = p
-			return false
-		}
-		named, count := setOf(first.NodeIDs), len(first.Nodes)
-		for i, id := range p.NodeIDs {
-			if count > 0 && !named[id] && p.Kind != Recent {
-				first.NodeIDs = append(first.NodeIDs, id)
-				first.Nodes = append(first.Nodes, p.Nodes[i])
+	byKey := make(map[string][]*Problem)
+	problems = slices.DeleteFunc(problems, func(p *Problem) bool {
+		byKey[p.Key] = append(byKey[p.Key], p)
+		return len(byKey[p.Key]) > 1
+	})
+	for _, p := range problems {
+		p.addNodesOf(byKey[p.Key][1:])
+	}
+	return problems
+}
+
+// addNodesOf leaves alone a problem without nodes, which concerns all.
+func (p *Problem) addNodesOf(others []*Problem) {
+	named, count := setOf(p.NodeIDs), len(p.Nodes)
+	for _, other := range others {
+		for i, id := range other.NodeIDs {
+			if count > 0 && !named[id] && other.Kind != Recent {
+				named[id] = true
+				p.NodeIDs = append(p.NodeIDs, id)
+				p.Nodes = append(p.Nodes, other.Nodes[i])
 			}
 		}
-		if len(first.Nodes) > count {
-			first.Detail += " It also affects " + abbreviate(first.Nodes[count:]) + "."
-		}
-		return true
-	})
+	}
+	if len(p.Nodes) > count {
+		p.Detail += " It also affects " + abbreviate(p.Nodes[count:]) + "."
+	}
 }
 
 // problems applies the rules for functions. A rule that finds nothing returns nil.
