@@ -328,3 +328,13 @@ func TestProviderThatHasJustReturnedIsAProblem(t *testing.T) {
 		wantProblems(t, node, "f had errors")
 	})
 }
+
+func TestCallerOfAnotherClusterIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mpregtest.NewCluster(t, 1).Node(0)
+		client := n.Client(mpreg.WithClusterID("staging"))
+		keepCalling(t, time.Second, func(ctx context.Context) { _, _ = client.Call(ctx, "echo", 1) })
+		testkit.Pass(3 * time.Minute)
+		wantExplained(t, n, "Callers are refused (wrong_cluster) on node-0", "staging")
+	})
+}
