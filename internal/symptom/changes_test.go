@@ -51,6 +51,7 @@ func TestProfile(t *testing.T) {
 		"large arguments":   {0.3, func(s *sample) { s.Arguments.Size = 1e6 }, "f gets much larger arguments"},
 		"a default result":  {0.6, func(s *sample) { s.Result = observe.Digest{Size: 500} }, "f keeps returning the same result"},
 		"truncated streams": {1, func(s *sample) { s.Items = 10 }, "f has shorter streams"},
+		"duplicates":        {0.6, func(s *sample) { s.Arguments = observe.Digest{Size: 500} }, "f gets duplicate calls"},
 		"a hot key":         {0.6, func(s *sample) { s.Key = 1 }, "f has a hot key"},
 	} {
 		for seed := range uint64(10) {

@@ -10,7 +10,7 @@ func (o *origin) add(s *sample) {
 }
 
 func (o *origin) describe() string {
-	text := o.node.after("on") + o.loc.after("at") + o.source.after("for")
+	text := o.node.after("on") + o.loc.after("at") + o.source.after("for the caller")
 	if text == "" {
 		return ""
 	}

@@ -35,6 +35,9 @@ var traits = [...]struct {
 	{"has a hot key", "repeat a routing key, and so are not spread over its providers", func(n *norms, s *sample) bool {
 		return s.Key != 0 && slices.ContainsFunc(n.latest[:], func(o sample) bool { return o.Key == s.Key })
 	}},
+	{"gets duplicate calls", "repeat the arguments of a call just before", func(n *norms, s *sample) bool {
+		return slices.ContainsFunc(n.latest[:], func(o sample) bool { return o.Arguments == s.Arguments })
+	}},
 }
 
 // norms describe the earlier calls of a function.
