@@ -119,12 +119,15 @@ groups:
           summary: "{{ $labels.subject }} is hung or much slower than before on {{ $labels.instance }}"
           description: A queue may be growing, a call may be hung, or the network may be slow. "mpreg top" lists a slow dependency first.
 
-      # MpregMemberLost, MpregClusterDivided and MpregNodeNotReady cover the excluded subjects.
+      # MpregMemberLost, MpregClusterDivided and MpregNodeNotReady cover the excluded subjects. A failing shard may be
+      # too small for the alerts about error rates.
       - alert: MpregNotWorking
         expr: |
           max by (job, instance, subject) (
             mpreg_symptoms{kind="down", subject!~"members|readiness"}
               or label_replace(mpreg_worker_running == 0, "subject", "$1", "command", "(.*)")
+              or mpreg_symptoms{kind="failing"} unless on (job, subject)
+                label_replace(ALERTS{alertname=~"MpregCallsFail|MpregFunctionFails.*"}, "subject", "$1", "function", "(.*)")
           )
         for: 3m
         labels: {severity: warning}
@@ -153,25 +156,32 @@ groups:
           sum by (job, function, instance, role, outcome)
             (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", function!="unknown", outcome!="canceled"}[5m]))
 
-      # No node sees the callers that cannot reach it. The calls of an idle node may have moved to another.
+      # No node sees the callers that cannot reach it. The calls of an idle node may have moved to another. The second
+      # half, for all calls of a cluster, needs no state in the nodes and lasts until calls return.
       - alert: MpregTrafficStopped
         expr: |
           max by (job, function) (label_replace(mpreg_symptoms{kind="idle"}, "function", "$1", "subject", "(.*)"))
             and sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers"}[2m]) or mpreg_running_calls{function!~"mpreg[.].*|echos?|list_peers"}) == 0
+            or sum by (job) (mpreg:calls:rate5m) == 0 and on (job) (
+              count_over_time((sum by (job) (mpreg:calls:rate5m{role=~"local|forwarded"}) >= 1)[70m:1m]) >= 60
+                or ALERTS{alertname="MpregTrafficStopped", function=""})
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.function }} has stopped getting calls"
+          summary: "{{ or $labels.function $labels.job }} has stopped getting calls"
           description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
 
       # A burst of errors stays in a rate for 5 minutes, so those of a rolling restart would add up to one long
       # failure. The alerts about errors therefore skip a function whose latest calls have all succeeded, and one
-      # whose only failures are long streams that a restart has ended.
+      # whose only failures are long streams that a restart has ended. Older nodes do not tell those apart, and have no mpreg_missing_shards_total.
       - record: mpreg:calls_recovered:rate2m
         expr: |
           sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome="ok"}[2m])) > 0
             unless sum by (job, function) (rate(mpreg_calls_total{function!~"mpreg[.].*|echos?|list_peers", role=~"local|forwarded", outcome!~"ok|canceled"}[2m])) > 0
             or sum by (job, function) (rate(mpreg_call_errors_total[5m])) == 0
+              unless on (job, function) (
+                mpreg:calls:rate5m{role=~"local|forwarded", outcome!="ok"} > 0
+                  unless on (job, instance) last_over_time(mpreg_missing_shards_total[5m]))
 
       # What callers get can differ from the outcomes of calls: a request may be rejected before it has a call, and a result
       # may exceed its caller's size limit.
@@ -267,14 +277,21 @@ groups:
           histogram_quantile(0.5, sum by (le, job, function, instance)
             (rate(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote"}[5m])))
 
+      # Errors and rejections are often fast, so a node that has many is no measure for the others.
+      - record: mpreg:call_duration_seconds:min_median5m
+        expr: |
+          min by (job, function) (mpreg:call_duration_seconds:median5m
+            unless sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote", outcome!="ok"})
+              / sum by (job, function, instance) (mpreg:calls:rate5m{role=~"local|remote"}) >= 0.25)
+
       # The load balancer avoids a node after one slow call, so the median there may come from that call
       # alone. So this ignores a node with fewer than 10 calls. It also ignores nodes with different locs,
       # which may do different work.
       - alert: MpregFunctionSlowOnOneNode
         expr: |
           mpreg:call_duration_seconds:median5m
-            >= on (job, function) group_left 4 * min by (job, function) (mpreg:call_duration_seconds:median5m)
-            >= on (job, function) group_left 0.05 + min by (job, function) (mpreg:call_duration_seconds:median5m)
+            >= on (job, function) group_left 4 * mpreg:call_duration_seconds:min_median5m
+            >= on (job, function) group_left 0.05 + mpreg:call_duration_seconds:min_median5m
             and sum by (job, function, instance)
               (increase(mpreg_call_duration_seconds_bucket{function!~"mpreg[.].*|echos?|list_peers", role=~"local|remote", le="+Inf"}[5m])) >= 10
             unless on (job, function)

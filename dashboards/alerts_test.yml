@@ -679,6 +679,10 @@ tests:
       - eval_time: 100m
         alertname: MpregTrafficStopped
         exp_alerts:
+          - exp_labels: {job: steady, severity: warning}
+            exp_annotations:
+              summary: steady has stopped getting calls
+              description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
           - exp_labels: {job: steady, function: f, severity: warning}
             exp_annotations:
               summary: f has stopped getting calls
@@ -704,8 +708,40 @@ tests:
     input_series:
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="watch", role="forwarded", outcome="unavailable"}', values: 0+20x15}
       - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="watch", kind="failed"}', values: 0x15}
+      - {series: 'mpreg_missing_shards_total{job="mpreg", instance="a"}', values: 0x15}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 15m, exp_samples: []}
+
+  - name: errors that only an older node sees
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{job="mpreg", instance="old", function="f", role="forwarded", outcome="unavailable"}', values: 0+20x15}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="new", function="f", kind="failed"}', values: 0x15}
+      - {series: 'mpreg_missing_shards_total{job="mpreg", instance="new"}', values: 0x15}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="MpregFunctionFails", alertstate="firing"})', eval_time: 15m, exp_samples: [{value: 1}]}
+
+  - name: a small shard that fails, and a function whose error rate has its own alert
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="failing", subject="sharded"}', values: 1x15}
+      - {series: 'mpreg_symptoms{job="mpreg", instance="a", kind="failing", subject="f"}', values: 1x15}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="failed"}', values: 0+20x15}
+    promql_expr_test:
+      - expr: count by (subject) (ALERTS{alertname="MpregNotWorking"})
+        eval_time: 15m
+        exp_samples: [{labels: '{subject="sharded"}', value: 1}]
+
+  - name: a node whose rejections are fast
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="0.01"}', values: 0+100x15}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="a", function="f", role="local", le="+Inf"}', values: 0+100x15}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="local", le="1"}', values: 0+100x15}
+      - {series: 'mpreg_call_duration_seconds_bucket{job="mpreg", instance="b", function="f", role="local", le="+Inf"}', values: 0+100x15}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="resource_exhausted"}', values: 0+100x15}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="MpregFunctionSlowOnOneNode"}', eval_time: 15m, exp_samples: []}
 
   - name: half of the requests are rejected before they have a call
     interval: 1m

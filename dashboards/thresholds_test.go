@@ -32,8 +32,8 @@ func TestThresholds(t *testing.T) {
 		"MpregFunctionFails":          {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare), "severity: critical"},
 		"MpregFunctionFailsOnOneNode": {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare)},
 		"MpregFunctionSlowOnOneNode": {
-			fmt.Sprintf(" %v * min ", health.SlowFactor),
-			fmt.Sprintf(" %v + min ", health.SlowMargin.Seconds()),
+			fmt.Sprintf(" %v * mpreg:call_duration_seconds:min_median5m", health.SlowFactor),
+			fmt.Sprintf(" %v + mpreg:call_duration_seconds:min_median5m", health.SlowMargin.Seconds()),
 		},
 		"MpregWorkerCrashLoop": {
 			fmt.Sprintf("sum by (job, instance, command) (mpreg_worker_recent_crashes) >= %v ", crashes),
