@@ -176,11 +176,11 @@ func functionsOf(s *Sample) []*function {
 	for _, f := range byName {
 		f.finish(complete)
 	}
-	return slices.SortedFunc(maps.Values(byName), func(a, b *function) int { return compareNames(a.name, b.name) })
+	return slices.SortedFunc(maps.Values(byName), func(a, b *function) int { return health.CompareNames(a.name, b.name) })
 }
 
 func (f *function) finish(complete bool) {
-	slices.SortFunc(f.shards, func(a, b *shard) int { return slices.CompareFunc(a.locs, b.locs, compareNames) })
+	slices.SortFunc(f.shards, func(a, b *shard) int { return slices.CompareFunc(a.locs, b.locs, health.CompareNames) })
 	if complete {
 		return
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // A Kind is a class of problems. The web UI shows it as a label.
@@ -79,7 +81,7 @@ func (p *Problem) rank() int {
 // on sets the nodes of a problem.
 func (p *Problem) on(nodes ...*Node) *Problem {
 	nodes = slices.Compact(slices.SortedFunc(slices.Values(nodes), func(a, b *Node) int {
-		return cmp.Or(compareNames(a.Member.Name, b.Member.Name), strings.Compare(a.Member.ID, b.Member.ID))
+		return cmp.Or(health.CompareNames(a.Member.Name, b.Member.Name), strings.Compare(a.Member.ID, b.Member.ID))
 	}))
 	for _, n := range nodes {
 		p.NodeIDs = append(p.NodeIDs, n.Member.ID)
@@ -108,6 +110,7 @@ func Diagnose(s *Sample) []*Problem {
 	problems = filter(problems, func(p *Problem) bool { return p != nil })
 	explainEffects(problems, known)
 	explainOverload(s, problems)
+	explainProviders(s, problems)
 	slices.SortStableFunc(problems, func(a, b *Problem) int {
 		return cmp.Or(a.rank()-b.rank(), len(a.causes)-len(b.causes), b.latest.Compare(a.latest))
 	})
@@ -140,7 +143,7 @@ func (p *Problem) addNodesOf(others []*Problem) {
 		}
 	}
 	if len(p.Nodes) > count {
-		p.Detail += " It also affects " + abbreviate(p.Nodes[count:]) + "."
+		p.Detail += " It also affects " + health.Abbreviate(p.Nodes[count:]) + "."
 	}
 }
 

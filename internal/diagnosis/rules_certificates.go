@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // certificateRoles lists the keys of [mpreg.Status.Certificates], with their names and what their expiry does.
@@ -64,6 +66,6 @@ func certificateProblem(name, effect string, nodes []*Node, now time.Time, expir
 		p.Detail = fmt.Sprintf("%s expired %s ago, at %s. %s.", subject, age(now.Sub(expiry)), date, effect)
 	}
 	p.Key = name + " " + state
-	p.Title = fmt.Sprintf("The %s of %s %s", name, abbreviate(nodeNames(nodes)), state)
+	p.Title = fmt.Sprintf("The %s of %s %s", name, health.Abbreviate(nodeNames(nodes)), state)
 	return p.on(nodes...)
 }

@@ -35,3 +35,18 @@ func explainOverload(s *Sample, problems []*Problem) {
 		}
 	}
 }
+
+// explainProviders adds a change of providers to the problems of their function. It quotes the node that has seen most of it.
+func explainProviders(s *Sample, problems []*Problem) {
+	changes := make(map[string]report)
+	for _, r := range reportsOf(s) {
+		if other, ok := changes[r.Function]; r.Kind == health.Providers && (!ok || len(r.Summary) > len(other.Summary)) {
+			changes[r.Function] = r
+		}
+	}
+	for _, p := range problems {
+		if r, ok := changes[p.Function]; ok && p.Kind != NoProvider {
+			p.Detail += " Its providers changed " + age(s.Time.Sub(r.Since)) + " ago: " + r.Summary + "."
+		}
+	}
+}

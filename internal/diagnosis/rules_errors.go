@@ -61,9 +61,9 @@ func lastProviders(shards []*shard) string {
 	for _, loss := range byNode {
 		events = append(events, loss.describe())
 	}
-	text := "Last provider: " + abbreviate(events)
+	text := "Last provider: " + health.Abbreviate(events)
 	if len(events) > 1 {
-		text = "Last providers: " + abbreviate(events)
+		text = "Last providers: " + health.Abbreviate(events)
 	}
 	if shards[0].loss.Cause == unregistered {
 		text += ", or its worker stopped"
@@ -87,7 +87,7 @@ func (f *function) afterRestart(s *Sample, loss Loss) string {
 	if len(locs) == 0 {
 		return loss.Node + " is back, but does not provide it."
 	}
-	return loss.Node + " is back, and provides it at " + abbreviate(locs) + "."
+	return loss.Node + " is back, and provides it at " + health.Abbreviate(locs) + "."
 }
 
 func (l Loss) describe() string {
@@ -236,8 +236,21 @@ func (f *function) timedOut() *Problem {
 		return nil
 	}
 	found.kind, found.predicate, found.quotes = TimedOut, "times out", (*RecentError).isTimeout
-	found.detail = sentences(found.detail, f.latestTimeout())
+	found.detail = sentences(found.detail, f.latestTimeout(), f.unsuccessfulNodes())
 	return f.problem(found)
+}
+
+// unsuccessfulNodes names the providers that complete far fewer of their calls than the others. Callers count timeouts, but
+// not where they happen.
+func (f *function) unsuccessfulNodes() string {
+	nodes := f.nodesWhere(func(x *Figures) bool {
+		others := f.total.unsuccessful().Minus(x.unsuccessful())
+		return x.unsuccessful().Exceeds(others) && x.unsuccessful().Ratio() > dilution*others.Ratio()
+	})
+	if len(nodes) == 0 {
+		return ""
+	}
+	return "Its calls fail mostly" + after("on", nodeNames(nodes)) + "."
 }
 
 // latestTimeout says how long a caller has waited, which tells a short timeout from a slow function.
@@ -393,7 +406,7 @@ func unknownCalls(called []*function, latest *RecentError) *Problem {
 		}
 	}
 	p := &Problem{Key: string(Unknown), Kind: Unknown, Title: unknownTitle, Quotes: true}
-	missing := cmp.Or(abbreviate(names), "their names")
+	missing := cmp.Or(health.Abbreviate(names), "their names")
 	if f := called[0]; len(called) == 1 && f.name != "" {
 		p.Function, p.Title, missing = f.name, f.name+" is unknown", "this name"
 		if latest = nil; len(f.errors) > 0 {

@@ -109,10 +109,14 @@ func (f *function) slowerThanBefore(s *Sample) *finding {
 // asSlowAs returns the nodes that have always been about as slow as n has become. They have no faster past to compare with.
 func (g *group) asSlowAs(n *Node) []*Node {
 	own := g.onNode[n]
-	if own == nil || !health.IsSlow(own.Took.Median(), own.tookEver.Fastest()/2) { // only some of its calls are slow
+	if own == nil {
 		return nil
 	}
-	return g.nodesWhere(func(x *Figures) bool { return 2*x.usual() > own.Took.Median() })
+	median := own.Took.Median()
+	if !health.IsSlow(median, own.tookEver.Fastest()/2) && health.IsSlow(own.tookEver.Quantile(1), median) { // only some calls are slow
+		return nil
+	}
+	return g.nodesWhere(func(x *Figures) bool { return 2*x.usual() > median })
 }
 
 // A comparison finds the slow ones among the shards or the nodes of a function. If no call has finished recently, it

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // silentAfter is how often in a row a node must fail to respond. It may have left just before the first time.
@@ -30,7 +31,7 @@ func inState(nodes []*Node, state mpreg.MemberState) []*Node {
 
 // stateProblem returns one problem for all the nodes that are in a state.
 func stateProblem(kind Kind, state string, nodes []*Node) *Problem {
-	names := abbreviate(nodeNames(nodes))
+	names := health.Abbreviate(nodeNames(nodes))
 	p := &Problem{Key: string(kind), Kind: kind, Title: fmt.Sprintf("Node %s is %s", names, state)}
 	if len(nodes) > 1 {
 		p.Title = fmt.Sprintf("%d nodes are %s: %s", len(nodes), state, names)
@@ -47,7 +48,7 @@ func dead(s *Sample, nodes []*Node, functions []*function) *Problem {
 	p.Critical = true
 	p.Detail = fmt.Sprintf("%s died %s ago.", first.Name, age(s.Time.Sub(first.Since)))
 	if orphans := orphansOf(nodes, functions); len(orphans) > 0 {
-		p.Detail += " No other node provides " + abbreviate(orphans) + "."
+		p.Detail += " No other node provides " + health.Abbreviate(orphans) + "."
 	}
 	return p
 }

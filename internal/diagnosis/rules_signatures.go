@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // Signatures that differ are no problem by themselves. They do during a rollout and between languages, and a call
@@ -145,7 +146,7 @@ func describeSignatures(all map[string][]provider, odd []string) string {
 	var parts []string
 	for _, signature := range signatures[:min(len(signatures), shown)] {
 		nodes := nodesOf(all[signature])
-		parts = append(parts, fmt.Sprintf("%s on %s (%s)", signature, abbreviate(nodeNames(nodes)), versions(nodes)))
+		parts = append(parts, fmt.Sprintf("%s on %s (%s)", signature, health.Abbreviate(nodeNames(nodes)), versions(nodes)))
 	}
 	if len(signatures) > shown {
 		parts = append(parts, fmt.Sprintf("%d more", len(signatures)-shown))
@@ -159,7 +160,7 @@ func versions(nodes []*Node) string {
 	for i, n := range nodes {
 		names[i] = cmp.Or(strings.Trim(n.Status.Version, "()"), "unknown") // Go's placeholder is "(devel)"
 	}
-	return "build " + abbreviate(names)
+	return "build " + health.Abbreviate(names)
 }
 
 func nodesOf(providers []provider) []*Node {

@@ -25,7 +25,7 @@ func reportsOf(s *Sample) (list []report) {
 
 // aboutFunction reports whether the rules for functions cover r.
 func (r report) aboutFunction() bool {
-	return r.Function != "" && slices.Contains([]string{health.Slow, health.Hung, health.Changed, health.Idle, health.Surge}, r.Kind)
+	return r.Function != "" && slices.Contains([]string{health.Slow, health.Hung, health.Changed, health.Idle, health.Surge, health.Providers}, r.Kind)
 }
 
 // fromProvider reports whether r is about the runs of a function, and not its workers or the calls that a node forwards.
@@ -35,13 +35,7 @@ func (r report) began(s *Sample) string {
 	if r.Since.IsZero() {
 		return ""
 	}
-	text := "It began " + age(s.Time.Sub(r.Since)) + " ago"
-	for i := range r.node.Status.Workers {
-		if w := &r.node.Status.Workers[i]; r.Function != "" && r.Since.Sub(w.Started).Abs() < 2*RateWindow {
-			return text + ", when worker " + w.Command + " was started."
-		}
-	}
-	return text + "."
+	return "It began " + age(s.Time.Sub(r.Since)) + " ago."
 }
 
 // symptomProblems returns a problem for each other symptom, with all the nodes that have it. It quotes the first of those.
@@ -107,7 +101,7 @@ func explainEffects(problems []*Problem, functions []*function) {
 	}
 	for _, p := range problems {
 		if len(p.causes) > 0 {
-			p.Detail += " This may be an effect: it waits for " + abbreviate(p.causes) + "."
+			p.Detail += " This may be an effect: it waits for " + health.Abbreviate(p.causes) + "."
 		}
 	}
 }

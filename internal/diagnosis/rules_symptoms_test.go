@@ -19,15 +19,15 @@ func TestSymptoms(t *testing.T) {
 	}
 	slowSince := slow("f")
 	slowSince.Since = ago(time.Minute)
-	replaced := withSymptoms(alive("a", ran("f", 99, ms12)), slowSince)
-	replaced.Status.Workers = []mpreg.WorkerStatus{{Command: "old.py", Started: ago(time.Hour)}, {Command: "new.py", Started: ago(65 * time.Second)}}
+	joined := mpreg.Symptom{Kind: "providers", Function: "f", Summary: "worker new.py joined", Since: ago(65 * time.Second)}
+	replaced := withSymptoms(alive("a", ran("f", 99, ms12)), slowSince, joined)
 	failing := func(name, kind string) node {
 		return withSymptoms(alive(name, ran("f", 99, ms12)), mpreg.Symptom{Kind: kind, Subject: "f", Function: "f", Summary: "f fails", Detail: "Figures."})
 	}
 	check(t, map[string]scenario{
 		"a new worker": {
 			[]node{replaced},
-			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago, when worker new.py was started."},
+			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago. Its providers changed 1 min ago: worker new.py joined."},
 		},
 		"nodes that fail in different ways": {
 			[]node{failing("a", "down"), failing("b", "failing")},

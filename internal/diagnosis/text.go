@@ -1,9 +1,7 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -36,29 +34,12 @@ func percent(fraction float64) string {
 // every time zone. Clocks differ, so d may be negative.
 func age(d time.Duration) string { return health.Duration(max(d, time.Second)) }
 
-// abbreviate joins the first few names and counts the rest.
-func abbreviate(names []string) string {
-	const shown = 3
-	names = slices.Compact(slices.SortedFunc(slices.Values(names), compareNames))
-	if len(names) <= shown+1 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
-}
-
 // after returns some names after a preposition, or "" if there are none.
 func after(preposition string, names []string) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " " + preposition + " " + abbreviate(names)
-}
-
-// compareNames orders names with shard=2 before shard=10.
-func compareNames(a, b string) int {
-	const digits = "0123456789"
-	stemA, stemB := strings.TrimRight(a, digits), strings.TrimRight(b, digits)
-	return cmp.Or(strings.Compare(stemA, stemB), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
+	return " " + preposition + " " + health.Abbreviate(names)
 }
 
 // sentences joins the parts that are not empty.

@@ -27,14 +27,15 @@ func (h Histogram) Count() (n int64) {
 	return n
 }
 
-// Between returns the number of calls in the buckets that begin from low to high.
-func (h Histogram) Between(low, high time.Duration) (n int64) {
+// Between returns the share of the calls from low to about high. Like Quantile, it takes a bucket's calls as evenly spread.
+func (h Histogram) Between(low, high time.Duration) (s Share) {
 	for i, calls := range h {
-		if low <= lowerBound(i) && lowerBound(i) <= high {
-			n += calls
+		s.Whole += float64(calls)
+		if from, to := lowerBound(i), lowerBound(i+1); low < to && from <= high {
+			s.Part += float64(calls) * float64(to-max(low, from)) / float64(to-from)
 		}
 	}
-	return n
+	return s
 }
 
 // Quantile returns the latency that a share of the calls stayed below, or 0 if there are none.

@@ -1,9 +1,6 @@
 package health
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // The kinds of a [Symptom].
 const (
@@ -16,7 +13,10 @@ const (
 	Limit    = "limit"
 	Changed  = "changed"
 	Idle     = "idle"
-	Surge    = "surge"
+
+	// These only explain other symptoms.
+	Surge     = "surge"
+	Providers = "providers"
 )
 
 // Symptom mirrors mpreg.Symptom.
@@ -59,29 +59,3 @@ func SlowFrom(usual time.Duration) time.Duration { return max(SlowFactor*usual, 
 
 // IsHung reports whether a call that has made no progress for some time may be hung. usual is 0 if it is unknown.
 func IsHung(stalled, usual time.Duration) bool { return stalled >= max(hungAfter, HungFactor*usual) }
-
-// Duration words d with two or three digits.
-func Duration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d < time.Millisecond:
-		return Number(d.Seconds()*1e6) + " µs"
-	case d < time.Second:
-		return Number(d.Seconds()*1e3) + " ms"
-	case d < time.Minute:
-		return Number(d.Seconds()) + " s"
-	case d < time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
-	case d < 2*day:
-		return fmt.Sprintf("%d h", d/time.Hour)
-	}
-	return fmt.Sprintf("%d days", d/day)
-}
-
-// Number returns x with a decimal only if it is small.
-func Number(x float64) string {
-	if x < 9.95 {
-		return fmt.Sprintf("%.1f", x)
-	}
-	return fmt.Sprintf("%.0f", x)
-}

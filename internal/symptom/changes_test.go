@@ -87,12 +87,14 @@ func TestTrafficThatStops(t *testing.T) {
 		called func(at time.Duration) bool
 		idle   bool
 	}{
-		"steady calls":          {func(time.Duration) bool { return true }, false},
-		"a job that comes late": {func(at time.Duration) bool { return at > 20*minute && at < 50*minute }, false},
-		"a periodic job":        {func(at time.Duration) bool { return at%(15*minute) > 10*minute }, false},
-		"calls at the start":    {func(at time.Duration) bool { return at < minute/2 }, false},
-		"steady calls that end": {func(at time.Duration) bool { return at < 10*minute }, true},
-		"rare calls that end":   {func(at time.Duration) bool { return at < 30*minute && at%minute == 0 }, true},
+		"steady calls":           {func(time.Duration) bool { return true }, false},
+		"a job that comes late":  {func(at time.Duration) bool { return at > 20*minute && at < 50*minute }, false},
+		"a periodic job":         {func(at time.Duration) bool { return at%(15*minute) > 10*minute }, false},
+		"calls at the start":     {func(at time.Duration) bool { return at < minute/2 }, false},
+		"steady calls that end":  {func(at time.Duration) bool { return at < 10*minute }, true},
+		"a late start, long ago": {func(at time.Duration) bool { return at > 8*minute && at < 150*minute }, true},
+		"a long periodic job":    {func(at time.Duration) bool { return at%(120*minute) > 30*minute }, false},
+		"rare calls that end":    {func(at time.Duration) bool { return at < 30*minute && at%minute == 0 }, true},
 	} {
 		var c changes
 		idle, start := false, time.Now()

@@ -16,6 +16,7 @@ import (
 	"github.com/mpreg/mpreg/internal/httpapi"
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/session"
 	"github.com/mpreg/mpreg/internal/supervisor"
 )
@@ -45,12 +46,14 @@ type Monitor struct {
 	Sessions   *session.Manager
 	Supervisor *supervisor.Supervisor
 	Web        *httpapi.Handler
+	ActivityOf func(ctx context.Context, node string) ([]observe.Activity, error)
 
 	mu              sync.Mutex
 	since           map[key]time.Time // of the latest findings
 	runs, forwarded baselines         // of the calls that ran here, and elsewhere
 	checks          baselines
 	changes         changes
+	providers       map[string]providers // by function
 	growth          growth
 	auditDropped    int64
 	auditDroppedAt  time.Time // when that last grew
@@ -67,7 +70,11 @@ type finding struct {
 // Start keeps the history that symptoms need, until stop is called.
 func (m *Monitor) Start(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
+	m.mu.Lock()
+	m.providers = make(map[string]providers)
+	m.mu.Unlock()
 	var sampling sync.WaitGroup
+	sampling.Go(func() { m.inherit(ctx) })
 	sampling.Go(func() {
 		ticker := time.NewTicker(sampleInterval)
 		defer ticker.Stop()
@@ -97,6 +104,7 @@ func (m *Monitor) Symptoms() []health.Symptom {
 		return nil
 	}
 	list := slices.Concat(m.refusals(), m.limits(), m.staleFiles(), m.sample())
+	list = append(list, m.providerChanges(list)...)
 	return list[:min(len(list), maxSymptoms)]
 }
 
@@ -134,9 +142,11 @@ func (m *Monitor) sample() []health.Symptom {
 
 func (m *Monitor) followChanges() {
 	activity := m.Engine.Activity()
+	batches := m.Node.Samples.Take()
+	m.followProviders(slices.Collect(maps.Keys(batches)))
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.changes.update(time.Now(), m.Node.Samples.Take(), activity)
+	m.changes.update(time.Now(), batches, activity)
 }
 
 // refusals finds the callers that are turned away before they make a call, or because a function is full.

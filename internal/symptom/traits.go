@@ -12,7 +12,7 @@ const (
 )
 
 // traits are what a successful call can have that few earlier ones had. A node cannot tell a wrong result from a right one,
-// but most wrong results have one of these.
+// but a fault that causes wrong results may also cause one of these.
 var traits = [...]struct {
 	summary, outcome string
 	has              func(n *norms, s *sample) bool

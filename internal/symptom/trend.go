@@ -54,14 +54,18 @@ func (t *trend) add(now time.Time, batch health.Share, limit threshold) {
 func (t *trend) learn(now time.Time, subsided bool) {
 	switch {
 	case !t.hasRisen() && (subsided || t.rise.Whole >= t.past.Whole):
-		t.past = t.past.Plus(t.rise)
+		t.setPast(t.past.Plus(t.rise))
 	case now.Sub(t.riseBegan) >= memory:
-		t.past = t.rise
+		t.setPast(t.rise)
 	case !subsided:
 		return
 	}
 	t.rise = health.Share{}
-	if t.past.Whole > pastCalls {
+}
+
+func (t *trend) setPast(past health.Share) {
+	t.past = past
+	if past.Whole > pastCalls {
 		t.past = health.Share{Part: t.past.Ratio() * pastCalls, Whole: pastCalls}
 	}
 }

@@ -71,12 +71,16 @@ func TestErrorsAndOutliers(t *testing.T) {
 		long          time.Duration
 		kind          string
 	}{
-		"a few of each":         {shares{0.02, 0.01}, shares{0.02, 0.01}, 4 * time.Second, ""},
-		"some of each":          {shares{0.08, 0.06}, shares{0.08, 0.06}, 4 * time.Second, ""},
-		"many long calls":       {shares{0.02, 0.3}, shares{0.02, 0.3}, 10 * time.Second, ""},
-		"streams that end late": {shares{0.02, 0.2}, shares{0.02, 0.2}, 3 * time.Minute, ""},
-		"more errors":           {shares{0.02, 0.06}, shares{0.18, 0.06}, 4 * time.Second, health.Failing},
-		"a new tail":            {shares{0.02, 0}, shares{0.02, 0.12}, 4 * time.Second, health.Slow},
+		"a few of each":          {shares{0.02, 0.01}, shares{0.02, 0.01}, 4 * time.Second, ""},
+		"some of each":           {shares{0.08, 0.06}, shares{0.08, 0.06}, 4 * time.Second, ""},
+		"many long calls":        {shares{0.02, 0.3}, shares{0.02, 0.3}, 10 * time.Second, ""},
+		"streams that end late":  {shares{0.02, 0.2}, shares{0.02, 0.2}, 3 * time.Minute, ""},
+		"more errors":            {shares{0.02, 0.06}, shares{0.18, 0.06}, 4 * time.Second, health.Failing},
+		"half are long":          {shares{0.02, 0.5}, shares{0.02, 0.5}, time.Second, ""},
+		"a few more long calls":  {shares{0.02, 0.1}, shares{0.02, 0.2}, time.Second, ""},
+		"many more long calls":   {shares{0.02, 0.03}, shares{0.02, 0.45}, 300 * time.Millisecond, health.Slow},
+		"most calls become long": {shares{0.02, 0.2}, shares{0.02, 0.9}, time.Second, health.Slow},
+		"a new tail":             {shares{0.02, 0}, shares{0.02, 0.12}, 4 * time.Second, health.Slow},
 	} {
 		for seed := range uint64(30) {
 			var b baselines
@@ -90,7 +94,7 @@ func TestErrorsAndOutliers(t *testing.T) {
 				}
 				for range []int{15, 50, 500}[seed%3] {
 					took := time.Duration(random.ExpFloat64() * float64(20*time.Millisecond))
-					if random.Float64() < mix.long && at >= tt.long {
+					if random.Float64() < mix.long && (at >= tt.long || tt.long <= time.Second) {
 						took = tt.long
 					}
 					a.Took[bits.Len64(uint64(took.Microseconds()))]++

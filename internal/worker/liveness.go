@@ -52,5 +52,20 @@ func (p *Pool) Avoided() map[*Worker]string {
 	return avoided
 }
 
+// ByFunction returns the workers of each function, once for each of their registrations.
+func (p *Pool) ByFunction() map[string][]*Worker {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	workers := make(map[string][]*Worker)
+	for _, g := range p.groups {
+		g.mu.Lock()
+		for _, m := range g.members {
+			workers[g.name] = append(workers[g.name], m.worker)
+		}
+		g.mu.Unlock()
+	}
+	return workers
+}
+
 // RemoteAddr returns the address of the worker's connection.
 func (w *Worker) RemoteAddr() string { return w.link.RemoteAddr() }

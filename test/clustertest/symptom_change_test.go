@@ -233,3 +233,71 @@ func TestRestartsOfManyNodesChangeNothing(t *testing.T) {
 		}
 	})
 }
+
+// TestDeploymentThatIsSlower restarts every node, so none has a past of its own. Only one of three functions stays slower.
+func TestDeploymentThatIsSlower(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay time.Duration
+		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			added, started := delay, time.Now()
+			s.MustRegister("search", func() { testkit.Pass(10*time.Millisecond + added) })
+			s.MustRegister("large", func() { testkit.Pass(time.Second) })
+			return s.Register("cold", func() {
+				if time.Since(started) < 30*time.Second {
+					testkit.Pass(added)
+				}
+			})
+		}))
+		client := c.ClientOf([]int{0, 1, 2})
+		var ids atomic.Int64
+		keepCalling(t, 250*time.Millisecond, func(ctx context.Context) {
+			keyed := client.With(mpreg.Key(fmt.Sprint(ids.Add(1))))
+			for _, function := range []string{"search", "large", "cold"} {
+				_, _ = keyed.Call(ctx, function)
+			}
+		})
+		testkit.Pass(70 * time.Second)
+		delay = 200 * time.Millisecond
+		for _, n := range c.Nodes() {
+			testkit.Must(t, n.Stop())
+			n.Restart()
+			testkit.Pass(10 * time.Second)
+		}
+		testkit.Pass(80 * time.Second)
+		const title = "search is slower than before on node-0, node-1, node-2"
+		wantProblems(t, c.Node(0), title)
+		wantExplained(t, c.Node(0), title, "node-2 restarted")
+	})
+}
+
+func TestLostProvidersExplainOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 4)
+		for _, n := range c.Nodes()[1:] {
+			n.Server().MustRegister("f", mpreg.Func(func() { testkit.Pass(300 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
+		}
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		keepCalling(t, 200*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
+		testkit.Pass(20 * time.Second)
+		testkit.Must(t, c.Node(2).Stop())
+		testkit.Must(t, c.Node(3).Stop())
+		testkit.Pass(30 * time.Second)
+		wantExplained(t, c.Node(0), "f rejects calls", "node-2, node-3 left")
+	})
+}
+
+func TestTimeoutsNameTheirProvider(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		c.Node(0).Server().MustRegister("f", func() {})
+		c.Node(1).Server().MustRegister("f", func(ctx context.Context) { <-ctx.Done() })
+		c.WaitConverged()
+		for _, n := range c.Nodes() {
+			client := c.Node(0).Client().With(mpreg.OnNode(n.Name()), mpreg.Timeout(time.Second))
+			keepCalling(t, 200*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
+		}
+		testkit.Pass(10 * time.Second)
+		wantExplained(t, c.Node(0), "f times out", "fail mostly on node-1.")
+	})
+}

@@ -1,0 +1,79 @@
+package symptom
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/registry"
+)
+
+// A node inherits from at most maxElders peers, each of which has started at least minElderAge before it.
+const (
+	maxElders   = 3
+	minElderAge = time.Minute
+)
+
+// inherit reads the latencies of older nodes that do the same work, so that a slowdown that comes with a deployment has a past
+// to be compared with. It begins early, because those restart next, and repeats for workers that are slow to register.
+func (m *Monitor) inherit(ctx context.Context) {
+	asked := make(map[string]bool)
+	for delay := time.Second; delay < 2*time.Minute; delay *= 2 {
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+			return
+		}
+		for _, elder := range elders(m.Cluster.Members(), m.Node.ID) {
+			if !asked[elder.ID] {
+				asked[elder.ID] = m.inheritFrom(ctx, elder)
+			}
+		}
+	}
+}
+
+// inheritFrom reports whether the peer has responded.
+func (m *Monitor) inheritFrom(ctx context.Context, elder *cluster.MemberInfo) bool {
+	ctx, cancel := context.WithTimeout(ctx, sampleInterval)
+	defer cancel()
+	activity, err := m.ActivityOf(ctx, elder.ID)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.runs.inherit(time.Now(), activity, time.Since(time.UnixMilli(elder.Incarnation)))
+	return err == nil
+}
+
+// elders returns the oldest members that have the resources of this node, and one of its registrations.
+func elders(members []cluster.MemberInfo, id string) (list []*cluster.MemberInfo) {
+	self := &members[slices.IndexFunc(members, func(m cluster.MemberInfo) bool { return m.ID == id })]
+	own := make(map[string]bool)
+	for _, f := range self.Functions {
+		own[keyOf(f.Name, f.Locs)] = true
+	}
+	isOwn := func(f registry.FunctionInfo) bool { return own[keyOf(f.Name, f.Locs)] }
+	for i := range members {
+		m := &members[i]
+		older := self.Incarnation-m.Incarnation >= minElderAge.Milliseconds()
+		if older && slices.Equal(m.Resources, self.Resources) && slices.ContainsFunc(m.Functions, isOwn) {
+			list = append(list, m)
+		}
+	}
+	slices.SortFunc(list, func(a, b *cluster.MemberInfo) int { return cmp.Compare(a.Incarnation, b.Incarnation) })
+	return list[:min(len(list), maxElders)]
+}
+
+// inherit adds the activity of a peer of some age. Where many calls have failed, they say little about latency.
+func (b *baselines) inherit(now time.Time, activity []observe.Activity, age time.Duration) {
+	if b.inherited == nil {
+		b.inherited = make(map[string]history)
+	}
+	b.inheritedAt = now
+	for key, a := range partsOf(activity) {
+		if (calls{took: a.Took}).share(a.Failed).Ratio() < 0.5 {
+			b.inherited[key] = history{b.inherited[key].took.Plus(a.Took), age}
+		}
+	}
+}
