@@ -301,7 +301,8 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	if latest < 0 || !s.isRecent(f.errors[latest]) {
 		return nil
 	}
-	e := f.errors[latest]
+	persisting := slices.IndexFunc(f.errors, func(e *RecentError) bool { return f.mayPersist(s, e) })
+	e := f.errors[max(latest, persisting)] // a single newer error must not hide that
 	p := recent(s, e, f.key(Failing), FunctionLabel(f.name)+" had errors")
 	p.Function = f.name
 	if len(e.Locs) > 0 {
@@ -315,7 +316,7 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	}
 	p.on(nodes...)
 	p.Detail += after("at", e.Locs) + after("on", p.Nodes) + "."
-	if f.mayPersist(s, e) {
+	if persisting >= 0 {
 		p.Kind = Failing
 		p.Title = FunctionLabel(f.name) + " has repeated errors"
 		switch { // the key that it has whenever the rates show it

@@ -189,3 +189,8 @@ func (e stoppedError) Unwrap() error { return e.cause }
 
 // ErrAbandoned ends the calls that outlast a drain.
 var ErrAbandoned = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node stopped before the call finished")
+
+// IsAbandoned reports whether e is the ErrAbandoned of some node. Released nodes mark it only by its message.
+func IsAbandoned(e *rpcerr.Error) bool {
+	return e.Code == ErrAbandoned.Code && e.Message == ErrAbandoned.Message
+}

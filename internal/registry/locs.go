@@ -64,7 +64,7 @@ func quoteLocs(locs []string) string {
 // NotFoundError returns the error for a call that matches no offer. offers lists the locs of the
 // function's closest offers; the error names the locs that the closest of them lacks.
 func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error {
-	if len(offers) == 0 {
+	if len(offers) == 0 || len(locs) == 0 { // any offer would match, so those are newer than the call
 		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node provides function %q", name)
 	}
 	closest := slices.MinFunc(offers, func(a, b []string) int {

@@ -322,6 +322,7 @@ func TestProviderThatHasJustReturnedIsAProblem(t *testing.T) {
 		testkit.Must(t, node.Server().UnregisterAndWait(t.Context(), "f"))
 		testkit.Pass(5 * time.Second)
 		node.Server().MustRegister("f", func() {})
+		_, _ = client.Call(t.Context(), "f", "one call with another error")
 		testkit.Pass(10 * time.Second)
 		wantProblems(t, node, "f has repeated errors")
 		testkit.Pass(time.Minute)

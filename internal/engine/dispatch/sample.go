@@ -59,7 +59,7 @@ func (c *call) endSample(a *attempt, chained bool) {
 
 // isOfRestart reports whether a healthy restart causes errors like e. If they reach callers, the rules for rates apply.
 func isOfRestart(e *rpcerr.Error) bool {
-	return e.Code == rpcerr.Unavailable && (e.Executed == rpcerr.ExecutedNo || e.Message == nodestate.ErrAbandoned.Message)
+	return e.Code == rpcerr.Unavailable && e.Executed == rpcerr.ExecutedNo || nodestate.IsAbandoned(e)
 }
 
 // source returns the function or host that has made the call, if this node knows it.
