@@ -11,10 +11,10 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// A node inherits from at most maxElders peers, each of which has started at least minElderAge before it.
+// A node inherits from at most maxOlderPeers peers, each of which has started at least minPeerAge before it.
 const (
-	maxElders   = 3
-	minElderAge = time.Minute
+	maxOlderPeers = 3
+	minPeerAge    = time.Minute
 )
 
 // inherit reads the latencies of older nodes that do the same work, so that a slowdown that comes with a deployment has a past
@@ -27,27 +27,27 @@ func (m *Monitor) inherit(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for _, elder := range elders(m.Cluster.Members(), m.Node.ID) {
-			if !asked[elder.ID] {
-				asked[elder.ID] = m.inheritFrom(ctx, elder)
+		for _, peer := range olderPeers(m.Cluster.Members(), m.Node.ID) {
+			if !asked[peer.ID] {
+				asked[peer.ID] = m.inheritFrom(ctx, peer)
 			}
 		}
 	}
 }
 
 // inheritFrom reports whether the peer has responded.
-func (m *Monitor) inheritFrom(ctx context.Context, elder *cluster.MemberInfo) bool {
+func (m *Monitor) inheritFrom(ctx context.Context, peer *cluster.MemberInfo) bool {
 	ctx, cancel := context.WithTimeout(ctx, sampleInterval)
 	defer cancel()
-	activity, err := m.ActivityOf(ctx, elder.ID)
+	activity, err := m.ActivityOf(ctx, peer.ID)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.runs.inherit(time.Now(), activity, time.Since(time.UnixMilli(elder.Incarnation)))
+	m.runs.inherit(time.Now(), activity, time.Since(time.UnixMilli(peer.Incarnation)))
 	return err == nil
 }
 
-// elders returns the oldest members that have the resources of this node, and one of its registrations.
-func elders(members []cluster.MemberInfo, id string) (list []*cluster.MemberInfo) {
+// olderPeers returns the oldest members that have the resources of this node, and one of its registrations.
+func olderPeers(members []cluster.MemberInfo, id string) (list []*cluster.MemberInfo) {
 	self := &members[slices.IndexFunc(members, func(m cluster.MemberInfo) bool { return m.ID == id })]
 	own := make(map[string]bool)
 	for _, f := range self.Functions {
@@ -56,13 +56,13 @@ func elders(members []cluster.MemberInfo, id string) (list []*cluster.MemberInfo
 	isOwn := func(f registry.FunctionInfo) bool { return own[keyOf(f.Name, f.Locs)] }
 	for i := range members {
 		m := &members[i]
-		older := self.Incarnation-m.Incarnation >= minElderAge.Milliseconds()
+		older := self.Incarnation-m.Incarnation >= minPeerAge.Milliseconds()
 		if older && slices.Equal(m.Resources, self.Resources) && slices.ContainsFunc(m.Functions, isOwn) {
 			list = append(list, m)
 		}
 	}
 	slices.SortFunc(list, func(a, b *cluster.MemberInfo) int { return cmp.Compare(a.Incarnation, b.Incarnation) })
-	return list[:min(len(list), maxElders)]
+	return list[:min(len(list), maxOlderPeers)]
 }
 
 // inherit adds the activity of a peer of some age. Where many calls have failed, they say little about latency.
