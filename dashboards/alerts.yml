@@ -127,7 +127,7 @@ groups:
             mpreg_symptoms{kind="down", subject!~"members|readiness"}
               or label_replace(mpreg_worker_running == 0, "subject", "$1", "command", "(.*)")
               or mpreg_symptoms{kind="failing"} unless on (job, subject)
-                label_replace(ALERTS{alertname=~"MpregCallsFail|MpregFunctionFails.*"}, "subject", "$1", "function", "(.*)")
+                label_replace(ALERTS{alertname="MpregCallsFail"}, "subject", "$1", "function", "(.*)")
           )
         for: 3m
         labels: {severity: warning}
@@ -141,7 +141,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subject }}"
-          description: Callers may get wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
+          description: Callers may get errors or wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
 
       - alert: MpregNearLimit
         expr: mpreg_symptoms{kind="limit"}

@@ -701,7 +701,7 @@ tests:
           - exp_labels: {job: mpreg, subject: f has a hot key, severity: warning}
             exp_annotations:
               summary: f has a hot key
-              description: Callers may get wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
+              description: Callers may get errors or wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.
 
   - name: subscriptions that a rolling restart ends
     interval: 1m

@@ -191,6 +191,8 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return f.target.commandLine("peers") + " lists the nodes, their states and their functions"
 	case f.target.Node != "" && (strings.Contains(said, "it is dead") || strings.Contains(said, "it has left the cluster")):
 		return "choose another node, or omit --node; " + f.target.commandLine("peers") + " lists the nodes and their states"
+	case e.Node == "" && strings.Contains(said, "it is draining"):
+		return "the node is shutting down; use another node"
 	case e.Node != "":
 		return f.repeatHint(e)
 	}

@@ -110,7 +110,7 @@ func Diagnose(s *Sample) []*Problem {
 	problems = filter(problems, func(p *Problem) bool { return p != nil })
 	explainEffects(problems, known)
 	explainOverload(s, problems)
-	explainProviders(s, problems)
+	explainStarts(s, problems)
 	slices.SortStableFunc(problems, func(a, b *Problem) int {
 		return cmp.Or(a.rank()-b.rank(), len(a.causes)-len(b.causes), b.latest.Compare(a.latest))
 	})
@@ -183,16 +183,20 @@ func (f *function) problem(found *finding) *Problem {
 
 func (f *function) key(kind Kind) string { return string(kind) + ": " + f.name }
 
-// quoteLatest adds to p the latest error that belongs to it, if there is one.
+// quoteLatest adds to p the latest error that belongs to it, if there is one. A provider may add to the message that callers
+// got, as it does to that of a timeout.
 func (f *function) quoteLatest(found *finding, p *Problem) {
 	shards := newShardSet(found.shards)
-	for _, e := range f.errors {
-		if found.quotes(e) && shards.matches(e.Locs) {
-			p.Message = e.Message
-			if e.Caller != "" {
-				p.Detail += " The latest caller was " + e.Caller + "."
-			}
-			return
-		}
+	errors := filter(f.errors, func(e *RecentError) bool { return found.quotes(e) && shards.matches(e.Locs) })
+	if len(errors) == 0 {
+		return
+	}
+	latest := errors[0]
+	extends := func(e *RecentError) bool {
+		return strings.HasPrefix(e.Message, latest.Message+": ") && latest.Time.Sub(e.Time) < RateWindow
+	}
+	p.Message = errors[max(slices.IndexFunc(errors, extends), 0)].Message
+	if latest.Caller != "" {
+		p.Detail += " The latest caller was " + latest.Caller + "."
 	}
 }

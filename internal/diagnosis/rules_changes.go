@@ -9,12 +9,16 @@ import (
 // changed returns what nodes have found changed in the function's calls. They may only have forwarded those, so the title
 // names none. If the function already has a problem with errors, a new error says nothing more.
 func (f *function) changed(s *Sample, hasErrors bool) (problems []*Problem) {
+	seenBy := make(map[string][]string)
+	for _, r := range f.changes {
+		seenBy[r.Summary] = append(seenBy[r.Summary], r.node.Member.Name)
+	}
 	for _, r := range f.changes {
 		if r.Kind == health.Idle && f.called || r.Cause != "" && hasErrors {
 			continue
 		}
 		p := &Problem{Key: r.Summary, Kind: Kind(r.Kind), Title: r.Summary, Function: f.name, Message: r.Cause}
-		p.Detail = sentences("Seen by "+r.node.Member.Name+":", r.Detail, r.began(s))
+		p.Detail = sentences("Seen"+after("by", seenBy[r.Summary])+":", r.Detail, r.began(s))
 		if r.Cause != "" {
 			p.Key = f.key(Failing)
 			p.Quotes = true
@@ -36,17 +40,17 @@ func explainOverload(s *Sample, problems []*Problem) {
 	}
 }
 
-// explainProviders adds a change of providers to the problems of their function. It quotes the node that has seen most of it.
-func explainProviders(s *Sample, problems []*Problem) {
+// explainStarts adds to the problems of a function what else happened when they began. It quotes the node that has seen most.
+func explainStarts(s *Sample, problems []*Problem) {
 	changes := make(map[string]report)
 	for _, r := range reportsOf(s) {
-		if other, ok := changes[r.Function]; r.Kind == health.Providers && (!ok || len(r.Summary) > len(other.Summary)) {
+		if other, ok := changes[r.Function]; r.Kind == health.Event && (!ok || len(r.Summary) > len(other.Summary)) {
 			changes[r.Function] = r
 		}
 	}
 	for _, p := range problems {
 		if r, ok := changes[p.Function]; ok && p.Kind != NoProvider {
-			p.Detail += " Its providers changed " + age(s.Time.Sub(r.Since)) + " ago: " + r.Summary + "."
+			p.Detail += " Around its start, " + r.Summary + "."
 		}
 	}
 }

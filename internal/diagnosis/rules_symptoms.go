@@ -25,7 +25,7 @@ func reportsOf(s *Sample) (list []report) {
 
 // aboutFunction reports whether the rules for functions cover r.
 func (r report) aboutFunction() bool {
-	return r.Function != "" && slices.Contains([]string{health.Slow, health.Hung, health.Changed, health.Idle, health.Surge, health.Providers}, r.Kind)
+	return r.Function != "" && slices.Contains([]string{health.Slow, health.Hung, health.Changed, health.Idle, health.Surge, health.Event}, r.Kind)
 }
 
 // fromProvider reports whether r is about the runs of a function, and not its workers or the calls that a node forwards.
@@ -54,7 +54,7 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 			if first.Kind != health.Down && f.rejected() != nil { // that problem says more, and cancels the rest of a fan-out
 				continue
 			}
-			if first.Kind == health.Failing && f.timedOut() != nil { // timeouts are also failures where they run
+			if (first.Kind == health.Failing || first.Kind == health.Canceled) && f.timedOut() != nil { // what timeouts are to a provider
 				continue
 			}
 			p.Quotes = first.Kind == health.Down || first.Kind == health.Failing
@@ -62,6 +62,7 @@ func symptomProblems(s *Sample, functions []*function) (problems []*Problem) {
 				p.Key = f.key(Rejected) // which it may become
 			} else if p.Quotes && first.fromProvider() {
 				p.Key = f.key(Failing)
+				p.Kind = Failing
 			}
 			if p.Quotes {
 				f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.Node == first.node.Member.Name && s.isRecent(e) }}, p)

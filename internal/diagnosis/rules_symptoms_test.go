@@ -19,7 +19,7 @@ func TestSymptoms(t *testing.T) {
 	}
 	slowSince := slow("f")
 	slowSince.Since = ago(time.Minute)
-	joined := mpreg.Symptom{Kind: "providers", Function: "f", Summary: "worker new.py joined", Since: ago(65 * time.Second)}
+	joined := mpreg.Symptom{Kind: "event", Function: "f", Summary: "worker new.py started"}
 	replaced := withSymptoms(alive("a", ran("f", 99, ms12)), slowSince, joined)
 	failing := func(name, kind string) node {
 		return withSymptoms(alive(name, ran("f", 99, ms12)), mpreg.Symptom{Kind: kind, Subject: "f", Function: "f", Summary: "f fails", Detail: "Figures."})
@@ -27,7 +27,7 @@ func TestSymptoms(t *testing.T) {
 	check(t, map[string]scenario{
 		"a new worker": {
 			[]node{replaced},
-			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago. Its providers changed 1 min ago: worker new.py joined."},
+			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago. Around its start, worker new.py started."},
 		},
 		"nodes that fail in different ways": {
 			[]node{failing("a", "down"), failing("b", "failing")},

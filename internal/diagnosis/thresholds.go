@@ -15,7 +15,7 @@ const (
 	// ErrorShare is the share of calls that must fail, time out or be rejected to make a problem.
 	ErrorShare = 0.01
 	// CriticalErrorShare makes such a problem critical.
-	CriticalErrorShare = 0.25
+	CriticalErrorShare = health.CriticalErrorShare
 
 	// repeatedErrors with one cause are expected to recur.
 	repeatedErrors = 5

@@ -15,8 +15,8 @@ const (
 	Idle     = "idle"
 
 	// These only explain other symptoms.
-	Surge     = "surge"
-	Providers = "providers"
+	Surge = "surge"
+	Event = "event"
 )
 
 // Symptom mirrors mpreg.Symptom.
@@ -39,6 +39,9 @@ const (
 
 	// ApplicationErrorShare of its calls may end with errors that a healthy function returns.
 	ApplicationErrorShare = 0.1
+
+	// CriticalErrorShare of failing calls is an outage.
+	CriticalErrorShare = 0.25
 
 	// LongStream is the duration from which a stream is more than the parts of a result, or the snapshot of a subscription.
 	LongStream = 20 * time.Second

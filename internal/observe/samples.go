@@ -20,7 +20,7 @@ type Sample struct {
 	Stream            bool
 	Items             int64
 
-	Node, Loc string // where it ran
+	Node, Loc string // where it ran; Node is empty for this one, which runs most of the calls that it sees
 	Caller    string // the name of its identity
 	Source    string // the calling function or host; empty if it is unknown
 }

@@ -36,11 +36,11 @@ func rootCauses(err error) string {
 	return strings.Join(causes, "; ")
 }
 
-// publicCause returns what the node's status may show of an authenticator's error, or nil. The error of an application's own
+// publicCause returns what the node's status may show of an authenticator's error. The error of an application's own
 // authenticator may quote a token.
 func (m *Manager) publicCause(err error) error {
 	if m.node.Options.EntryPolicy == nil {
-		return nil
+		return errors.New(`the authenticator returned an error; see "credentials rejected" in the log`)
 	}
 	return errors.New(rootCauses(err))
 }

@@ -148,6 +148,7 @@ func (b *baseline) failures(now time.Time, a *observe.Activity) (s health.Sympto
 		s.Detail = fmt.Sprintf("%.0f%% of its calls end with an error.", 100*b.excess.rise.Ratio())
 		s.Since = b.excess.riseBegan
 	}
+	s.Critical = s.Kind == health.Failing && min(b.excess.rise.Ratio(), b.excess.recent) >= health.CriticalErrorShare
 	return s
 }
 
@@ -155,7 +156,7 @@ func (b *baseline) cancellations(now time.Time, a *observe.Activity) (s health.S
 	if b.canceled.isUp(now) {
 		s.Kind = health.Canceled
 		s.Summary = "Callers give up on " + a.Name
-		s.Detail = b.canceled.describe("are canceled or disconnected, by them or a proxy")
+		s.Detail = b.canceled.describe("outlast their timeout, or are canceled or disconnected")
 		s.Since = b.canceled.riseBegan
 	}
 	return s

@@ -104,7 +104,7 @@ func (m *Monitor) Symptoms() []health.Symptom {
 		return nil
 	}
 	list := slices.Concat(m.refusals(), m.limits(), m.staleFiles(), m.sample())
-	list = append(list, m.providerChanges(list)...)
+	list = append(list, m.events(list)...)
 	return list[:min(len(list), maxSymptoms)]
 }
 
@@ -156,7 +156,7 @@ func (m *Monitor) refusals() (list []health.Symptom) {
 			list = append(list, health.Symptom{
 				Kind: health.Refused, Subject: r.Reason, Function: r.Function, Critical: r.OwnFault, Since: r.First, Cause: r.Cause,
 				Summary: "Callers are refused (" + r.Reason + ")",
-				Detail:  fmt.Sprintf("%d times, last from %s.", r.Count, cmp.Or(r.Host, "this process")),
+				Detail:  fmt.Sprintf("%d times, last from %s.", r.Count, cmp.Or(r.Host, "the node itself")),
 			})
 		}
 	}

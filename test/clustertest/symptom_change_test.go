@@ -266,7 +266,7 @@ func TestDeploymentThatIsSlower(t *testing.T) {
 		testkit.Pass(80 * time.Second)
 		const title = "search is slower than before on node-0, node-1, node-2"
 		wantProblems(t, c.Node(0), title)
-		wantExplained(t, c.Node(0), title, "node-2 restarted")
+		wantExplained(t, c.Node(0), title, "node-0, node-1, node-2 started")
 	})
 }
 
@@ -279,7 +279,7 @@ func TestLostProvidersExplainOverload(t *testing.T) {
 		c.WaitConverged()
 		client := c.Node(0).Client()
 		keepCalling(t, 200*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "f") })
-		testkit.Pass(20 * time.Second)
+		testkit.Pass(130 * time.Second)
 		testkit.Must(t, c.Node(2).Stop())
 		testkit.Must(t, c.Node(3).Stop())
 		testkit.Pass(30 * time.Second)
@@ -291,7 +291,10 @@ func TestTimeoutsNameTheirProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2)
 		c.Node(0).Server().MustRegister("f", func() {})
-		c.Node(1).Server().MustRegister("f", func(ctx context.Context) { <-ctx.Done() })
+		c.Node(1).Server().MustRegister("f", func(ctx context.Context) error {
+			<-ctx.Done()
+			return fmt.Errorf("asking the gateway: %w", ctx.Err())
+		})
 		c.WaitConverged()
 		for _, n := range c.Nodes() {
 			client := c.Node(0).Client().With(mpreg.OnNode(n.Name()), mpreg.Timeout(time.Second))
@@ -299,5 +302,28 @@ func TestTimeoutsNameTheirProvider(t *testing.T) {
 		}
 		testkit.Pass(10 * time.Second)
 		wantExplained(t, c.Node(0), "f times out", "fail mostly on node-1.")
+		wantExplained(t, c.Node(0), "f times out", "asking the gateway")
+	})
+}
+
+func TestNewWorkExplainsASlowdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mpregtest.NewCluster(t, 1).Node(0)
+		lock := make(chan struct{}, 1)
+		for function, holds := range map[string]time.Duration{"lookup": 0, "other": 0, "export": time.Second} {
+			n.Server().MustRegister(function, func() {
+				lock <- struct{}{}
+				testkit.Pass(holds)
+				<-lock
+			})
+		}
+		client := n.Client()
+		for _, function := range []string{"lookup", "other"} {
+			keepCalling(t, 200*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, function) })
+		}
+		testkit.Pass(3 * time.Minute)
+		keepCalling(t, 3*time.Second, func(ctx context.Context) { _, _ = client.Call(ctx, "export") })
+		testkit.Pass(time.Minute)
+		wantExplained(t, n, "lookup is slower than before on node-0", "Around its start, calls of export began.")
 	})
 }

@@ -35,7 +35,7 @@ func (c *call) endSample(a *attempt, chained bool) {
 	if j.Canceled(c.Scope()) || chained || wire.LeaseOf(a.value) != nil {
 		return
 	}
-	node := j.Node.Name()
+	var node string
 	if a.pick.Target.Value == nil {
 		node = c.request.dispatcher.Cluster.NodeName(a.pick.Target.Node.ID)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/oklog/ulid/v2"
+
 	"github.com/mpreg/mpreg/internal/health"
 )
 
@@ -19,7 +21,14 @@ type providers struct {
 }
 
 func (p *providers) update(now time.Time, current map[string]string) {
-	if p.current != nil && !maps.Equal(p.current, current) {
+	if p.current == nil { // this node may be a part of the change
+		p.current = maps.Clone(current)
+		maps.DeleteFunc(p.current, func(_, id string) bool {
+			parsed, err := ulid.ParseStrict(id)
+			return err == nil && now.Sub(ulid.Time(parsed.Time())) < relatedWithin
+		})
+	}
+	if !maps.Equal(p.current, current) {
 		if now.Sub(p.ended) > relatedWithin {
 			p.before = p.current
 			p.began = now
@@ -29,10 +38,15 @@ func (p *providers) update(now time.Time, current map[string]string) {
 	p.current = current
 }
 
-// explain describes the change if it may have caused a symptom that began at some time. Otherwise it returns "".
-func (p *providers) explain(since time.Time) string {
-	if p.began.Sub(since) > grace || since.Sub(p.ended) > relatedWithin {
-		return ""
+// mayHaveCaused reports whether an event is close enough to the start of a symptom. Both are noticed with some delay.
+func mayHaveCaused(began, ended, since time.Time) bool {
+	return !since.IsZero() && began.Sub(since) <= grace && since.Sub(ended) <= relatedWithin
+}
+
+// explain describes the change if it may have caused a symptom that began at some time.
+func (p *providers) explain(since time.Time) (events []string) {
+	if !mayHaveCaused(p.began, p.ended, since) {
+		return nil
 	}
 	names := make(map[string][]string) // by what they did
 	for name, id := range p.before {
@@ -44,14 +58,27 @@ func (p *providers) explain(since time.Time) string {
 	}
 	for name := range p.current {
 		if p.before[name] == "" {
-			names["joined"] = append(names["joined"], name)
+			names["started"] = append(names["started"], name)
 		}
 	}
-	var events []string
 	for _, verb := range slices.Sorted(maps.Keys(names)) {
 		events = append(events, health.Abbreviate(names[verb])+" "+verb)
 	}
-	return strings.Join(events, "; ")
+	return events
+}
+
+// newWork names the functions whose first calls may have caused a symptom of another, by competing with it.
+func (c *changes) newWork(s *health.Symptom) []string {
+	var names []string
+	for function, t := range c.traffic {
+		if function != s.Function && t.first.Sub(c.started) >= changeAfter && mayHaveCaused(t.first, t.first, s.Since) {
+			names = append(names, function)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"calls of " + health.Abbreviate(names) + " began"}
 }
 
 // followProviders updates the providers of some functions. A node knows only its own workers.
@@ -75,17 +102,20 @@ func (m *Monitor) followProviders(functions []string) {
 	}
 }
 
-// providerChanges returns the changes that may have caused some symptoms. By themselves they are normal.
-func (m *Monitor) providerChanges(symptoms []health.Symptom) (list []health.Symptom) {
+// events returns the events that may have caused some symptoms of functions. By themselves they are normal.
+func (m *Monitor) events(symptoms []health.Symptom) (list []health.Symptom) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	explained := make(map[string]bool)
 	for i := range symptoms {
 		s := &symptoms[i]
+		if s.Function == "" || explained[s.Function] {
+			continue
+		}
 		p := m.providers[s.Function]
-		if events := p.explain(s.Since); events != "" && !explained[s.Function] {
+		if events := append(p.explain(s.Since), m.changes.newWork(s)...); len(events) > 0 {
 			explained[s.Function] = true
-			list = append(list, health.Symptom{Kind: health.Providers, Subject: s.Function, Function: s.Function, Summary: events, Since: p.began})
+			list = append(list, health.Symptom{Kind: health.Event, Subject: s.Function, Function: s.Function, Summary: strings.Join(events, "; ")})
 		}
 	}
 	return list

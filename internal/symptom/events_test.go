@@ -1,6 +1,7 @@
 package symptom
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -12,13 +13,13 @@ func TestProvidersExplainOnlyWhatFollowsTheirChange(t *testing.T) {
 	p.update(start.Add(-time.Hour), map[string]string{"a": "1", "b": "2", "c": "3"})
 	p.update(start, map[string]string{"b": "2", "c": "3"})
 	p.update(start.Add(time.Minute), map[string]string{"a": "5", "c": "3", "d": "6"})
-	const events = "d joined; b left; a restarted"
+	const events = "b left; a restarted; d started"
 	for began, want := range map[time.Duration]string{-time.Minute: "", 0: events, 2 * time.Minute: events, 4 * time.Minute: ""} {
-		if got := p.explain(start.Add(began)); got != want {
+		if got := strings.Join(p.explain(start.Add(began)), "; "); got != want {
 			t.Errorf("a symptom from %v: got %q, want %q", began, got, want)
 		}
 	}
-	if got := p.explain(time.Time{}); got != "" {
+	if got := p.explain(time.Time{}); got != nil {
 		t.Errorf("a symptom of unknown age: got %q", got)
 	}
 }
