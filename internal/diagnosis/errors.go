@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/health"
 )
 
 // A RecentError is the latest of some errors with the same cause. Its JSON is part of the output of mpreg top.
@@ -59,6 +60,9 @@ func (e *RecentError) add(r *mpreg.RequestRecord) {
 		e.took = milliseconds(r.TookMS)
 	}
 }
+
+// class is the same for errors that differ only in numbers and the like.
+func (e *RecentError) class() string { return health.Fingerprint(e.Name, e.Message) }
 
 // isRejection reports whether the error has a code with which nodes reject calls. A function can return any code.
 func (e *RecentError) isRejection() bool {

@@ -22,7 +22,7 @@ func (f *function) changed(s *Sample, hasErrors bool) (problems []*Problem) {
 		if r.Cause != "" {
 			p.Key = f.key(Failing)
 			p.Quotes = true
-			f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return health.Fingerprint(e.Name, e.Message) == r.Cause }}, p)
+			f.quoteLatest(&finding{quotes: func(e *RecentError) bool { return e.class() == r.Cause }}, p)
 		}
 		problems = append(problems, p)
 	}

@@ -301,7 +301,11 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	if latest < 0 || !s.isRecent(f.errors[latest]) {
 		return nil
 	}
-	persisting := slices.IndexFunc(f.errors, func(e *RecentError) bool { return f.mayPersist(s, e) })
+	repeats := make(map[string]int64)
+	for _, e := range filter(f.errors, s.isRecent) {
+		repeats[e.Node+e.class()] += e.returned
+	}
+	persisting := slices.IndexFunc(f.errors, func(e *RecentError) bool { return f.mayPersist(s, e, repeats[e.Node+e.class()]) })
 	e := f.errors[max(latest, persisting)] // a single newer error must not hide that
 	p := recent(s, e, f.key(Failing), FunctionLabel(f.name)+" had errors")
 	p.Function = f.name
@@ -331,9 +335,9 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 
 // mayPersist reports whether calls have repeatedly had a fault or not run, and too few have followed to show that
 // this is now below ErrorShare. The rates miss such errors if the function is rarely called.
-func (f *function) mayPersist(s *Sample, e *RecentError) bool {
+func (f *function) mayPersist(s *Sample, e *RecentError, repeats int64) bool {
 	notRun := (e.isRejection() || e.isUnroutable()) && e.returned <= f.total.notRunEver // or else the function returns it
-	if e.returned < repeatedErrors || !e.isFault() && !notRun {
+	if repeats < repeatedErrors || !e.isFault() && !notRun {
 		return false
 	}
 	quiet := s.Time.Sub(e.Time)

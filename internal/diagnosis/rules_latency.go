@@ -42,10 +42,15 @@ func (f *function) hung() *Problem {
 
 // slow finds shards or nodes that are much slower than the rest, or else than they used to be.
 func (f *function) slow(s *Sample) *Problem {
-	if found := cmp.Or(f.slowShards(), f.slowNodes(), f.slowerThanBefore(s)); found != nil {
-		return f.problem(found)
+	found := cmp.Or(f.slowShards(), f.slowNodes())
+	contradicts := func(r report) bool { return r.fromProvider() && !slices.Contains(found.nodes, r.node) }
+	if found == nil || slices.ContainsFunc(f.slowdowns, contradicts) { // nodes have seen more calls than a sample has
+		found = f.slowerThanBefore(s)
 	}
-	return nil
+	if found == nil {
+		return nil
+	}
+	return f.problem(found)
 }
 
 // slowShards compares shards only if most are alike. Otherwise they do different work, as models of several sizes do.

@@ -88,12 +88,14 @@ func explainEffects(problems []*Problem, functions []*function) {
 			byFunction[p.Function] = append(byFunction[p.Function], p)
 		}
 	}
+	waits := make(map[[2]string]bool) // by caller and callee
 	for _, f := range functions {
 		causes := filter(byFunction[f.name], func(p *Problem) bool { return p.Kind != Failing && p.Kind != Rejected })
 		if len(causes) == 0 {
 			continue
 		}
 		for caller := range setOf(f.callers) {
+			waits[[2]string{caller, f.name}] = true
 			for _, effect := range byFunction[caller] {
 				effect.causes = append(effect.causes, f.name)
 				causes[0].Critical = causes[0].Critical || effect.Critical
@@ -101,7 +103,10 @@ func explainEffects(problems []*Problem, functions []*function) {
 		}
 	}
 	for _, p := range problems {
-		if len(p.causes) > 0 {
+		mutual := filter(p.causes, func(cause string) bool { return waits[[2]string{cause, p.Function}] })
+		if len(mutual) > 0 {
+			p.Detail += " It and " + health.Abbreviate(mutual) + " call each other, which may be a cycle."
+		} else if len(p.causes) > 0 {
 			p.Detail += " This may be an effect: it waits for " + health.Abbreviate(p.causes) + "."
 		}
 	}

@@ -42,6 +42,17 @@ func TestSymptoms(t *testing.T) {
 				failure("f", "a", mpreg.Failed, "wrong password", 0))},
 			[]string{"warning: A worker is avoided on a.  [wrong password]"},
 		},
+		"functions that wait for each other": {
+			[]node{withSymptoms(alive("a", waiting("f", "g"), waiting("g", "f")), slow("f"), slow("g"))},
+			[]string{
+				"warning: f is slower than before on a. Figures. It and g call each other, which may be a cycle.",
+				"warning: g is slower than before on a. Figures. It and f call each other, which may be a cycle.",
+			},
+		},
+		"a sample with the slow calls of only one node": {
+			[]node{withSymptoms(alive("a", ran("f", 9, ms12)), slow("f")), withSymptoms(alive("b", ran("f", 2, s2)), slow("f"))},
+			[]string{"warning: f is slower than before on a, b. Figures."},
+		},
 		"a slow dependency comes first": {
 			[]node{
 				alive("a", activity{Name: "checkout", Took: took(20, s2), Failed: 20, Errors: 20, TimedOut: 20}),

@@ -35,7 +35,7 @@ type State struct {
 	Counters    observe.Counters
 	Failures    observe.Failures
 	Forwarded   observe.Timings // of successful calls to other nodes
-	Checks      observe.Timings // of authentication and authorization, which no function's time includes
+	Stages      observe.Timings // of what no function's time shows: authentication, authorization and a stream's first item
 	Samples     observe.Samples
 	Refusals    observe.Refusals
 

@@ -67,12 +67,17 @@ func (p *providers) explain(since time.Time) (events []string) {
 	return events
 }
 
-// newWork names the functions whose first calls may have caused a symptom of another, by competing with it.
+// newWork names the functions and callers whose first calls may have caused a symptom, by competing with the others.
 func (c *changes) newWork(s *health.Symptom) []string {
 	var names []string
-	for function, t := range c.traffic {
-		if function != s.Function && t.first.Sub(c.started) >= changeAfter && mayHaveCaused(t.first, t.first, s.Since) {
-			names = append(names, function)
+	for w, p := range c.profiles {
+		if p.created.Sub(c.started) < changeAfter || !mayHaveCaused(p.created, p.created, s.Since) {
+			continue
+		}
+		if w.caller != "" {
+			names = append(names, w.function+" by "+w.caller)
+		} else if w.function != s.Function && p.created.Sub(c.traffic[w.function].first) < changeAfter { // and not only at a new loc
+			names = append(names, w.function)
 		}
 	}
 	if len(names) == 0 {

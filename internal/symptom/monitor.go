@@ -51,7 +51,7 @@ type Monitor struct {
 	mu              sync.Mutex
 	since           map[key]time.Time // of the latest findings
 	runs, forwarded baselines         // of the calls that ran here, and elsewhere
-	checks          baselines
+	stages          baselines
 	changes         changes
 	providers       map[string]providers // by function
 	growth          growth
@@ -133,7 +133,7 @@ func (m *Monitor) sample() []health.Symptom {
 		s.Summary = "Calls that are forwarded to " + s.Function + " are slower than before"
 		list = append(list, s)
 	}
-	for _, s := range m.checks.update(now, m.Node.Checks.Activity) {
+	for _, s := range m.stages.update(now, m.Node.Stages.Activity) {
 		s.Function = ""
 		list = append(list, s)
 	}

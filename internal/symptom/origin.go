@@ -1,12 +1,14 @@
 package symptom
 
+import "cmp"
+
 // An origin finds what most of some calls have in common.
 type origin struct{ node, loc, source majority }
 
 func (o *origin) add(s *sample) {
 	o.node.add(s.Node)
 	o.loc.add(s.Loc)
-	o.source.add(s.Source)
+	o.source.add(cmp.Or(s.Caller, s.Source))
 }
 
 func (o *origin) describe() string {

@@ -327,3 +327,31 @@ func TestNewWorkExplainsASlowdown(t *testing.T) {
 		wantExplained(t, n, "lookup is slower than before on node-0", "Around its start, calls of export began.")
 	})
 }
+
+// TestLateFirstItemIsAProblem has streams of the same duration throughout, and others that always begin late.
+func TestLateFirstItemIsAProblem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2)
+		client, start := c.Node(0).Client(), time.Now()
+		for function, lateFrom := range map[string]time.Duration{"chat": 30 * time.Second, "report": 0} {
+			c.Node(1).Server().MustRegister(function, func() iter.Seq2[int, error] {
+				return func(yield func(int, error) bool) {
+					first := 50 * time.Millisecond
+					if time.Since(start) >= lateFrom {
+						first = 2 * time.Second
+					}
+					testkit.Pass(first)
+					yield(0, nil)
+					testkit.Pass(2*time.Second - first)
+				}
+			})
+			c.WaitConverged()
+			keepCalling(t, time.Second/2, func(ctx context.Context) {
+				for range client.Stream(ctx, function) {
+				}
+			})
+		}
+		testkit.Pass(time.Minute)
+		wantProblems(t, c.Node(0), "The first item of chat is slower than before on node-0")
+	})
+}
