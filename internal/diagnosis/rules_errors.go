@@ -301,11 +301,13 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	if latest < 0 || !s.isRecent(f.errors[latest]) {
 		return nil
 	}
-	repeats := make(map[string]int64)
-	for _, e := range filter(f.errors, s.isRecent) {
-		repeats[e.Node+e.class()] += e.returned
+	faults := make(map[string]int64) // by node and class
+	for _, e := range f.errors {
+		if e.isFault() && s.isRecent(e) {
+			faults[e.Node+e.class()] += e.returned
+		}
 	}
-	persisting := slices.IndexFunc(f.errors, func(e *RecentError) bool { return f.mayPersist(s, e, repeats[e.Node+e.class()]) })
+	persisting := slices.IndexFunc(f.errors, func(e *RecentError) bool { return f.mayPersist(s, e, max(e.returned, faults[e.Node+e.class()])) })
 	e := f.errors[max(latest, persisting)] // a single newer error must not hide that
 	p := recent(s, e, f.key(Failing), FunctionLabel(f.name)+" had errors")
 	p.Function = f.name

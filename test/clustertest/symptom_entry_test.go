@@ -339,3 +339,24 @@ func TestCallerOfAnotherClusterIsAProblem(t *testing.T) {
 		wantExplained(t, n, "Callers are refused (wrong_cluster) on node-0", "staging")
 	})
 }
+
+// TestNumberedFaultsAreARepeatedProblem has a new message in each error. Those that are answers do not add up.
+func TestNumberedFaultsAreARepeatedProblem(t *testing.T) {
+	for code, want := range map[mpreg.Code]string{mpreg.Internal: "f has repeated errors", mpreg.NotFound: "f had errors"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := mpregtest.NewCluster(t, 1).Node(0)
+			n.Server().MustRegister("f", func(id int) error {
+				if id%20 == 0 {
+					return mpreg.Errorf(code, "no record %d", id)
+				}
+				return nil
+			})
+			client := n.Client()
+			_, _ = client.Call(t.Context(), "f", "rejected")
+			for id := range 120 {
+				_, _ = client.Call(t.Context(), "f", id)
+			}
+			wantProblems(t, n, want)
+		})
+	}
+}
