@@ -121,11 +121,9 @@ func (c *trackedConn) setState(state int64) {
 	}
 }
 
-// tooManyIdle reports whether the idle connections exceed their limit.
+// tooManyIdle reports whether the idle connections exceed their limit. t.mu must be held, or the sum could include an
+// eviction but miss the connection that caused it.
 func (t *connTracker) tooManyIdle() bool {
-	if t.open.Load() <= maxIdleConns {
-		return false
-	}
 	var n int64
 	for i := range t.idle {
 		n += t.idle[i].n.Load()
@@ -135,7 +133,7 @@ func (t *connTracker) tooManyIdle() bool {
 
 // evict returns the connection that has been idle longest and stops counting it, if too many are idle.
 func (t *connTracker) evict() net.Conn {
-	if !t.tooManyIdle() {
+	if t.open.Load() <= maxIdleConns {
 		return nil
 	}
 	t.mu.Lock()
