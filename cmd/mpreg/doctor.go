@@ -30,7 +30,7 @@ var errUnwell = errors.New("a check failed")
 
 // Help shows what the flags don't.
 func (*doctorCommand) Help() string {
-	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that accepts connections but is not ready, or a certificate that expires soon. Neither is a failure. Nor are the cluster's problems, which doctor then lists as mpreg top does, unless --fail-on says so. --timeout applies to each check. The exit status is 3 if any check fails.
+	return `For each URL, doctor checks DNS resolution, the TCP connection, TLS, authentication, the node's version, clock skew and readiness. It stops at the first failed check and prints the cause and a suggested fix. A check marked - could not be made, for example because the token does not allow it. One marked warn found a node that accepts connections but is not ready, or a certificate that expires soon. Neither is a failure. Nor are the cluster's problems, which doctor then lists as mpreg top does, unless --fail-on says so. --timeout applies to each check. The exit status is 3 if any check fails, as it does on a draining node.
 
   mpreg doctor
   mpreg doctor --url wss://10.0.0.1:6747,wss://10.0.0.2:6747 --ca ca.pem`

@@ -124,7 +124,7 @@ func (b *baseline) add(now time.Time, all calls, inherited history) {
 	b.counted = all
 	b.canceled.add(now, batch.share(batch.canceled), harmThreshold)
 	b.failed.add(now, batch.share(batch.failed), harmThreshold)
-	b.excess.setPast(health.Share{Part: health.ApplicationErrorShare * pastCalls, Whole: pastCalls})
+	b.excess.setPast(inherited.normalErrors())
 	b.excess.add(now, batch.share(batch.failed), threshold{margin: 0.02, factor: 1, delay: grace})
 	b.latency.add(now, batch.took, inherited)
 }
@@ -142,7 +142,7 @@ func (b *baseline) failures(now time.Time, a *observe.Activity) (s health.Sympto
 		s.Summary = a.Name + " fails"
 		s.Detail = b.failed.describe("end with an error")
 		s.Since = b.failed.riseBegan
-	case b.excess.isUp(now) && b.failed.past.Ratio() > health.ApplicationErrorShare:
+	case b.excess.isUp(now) && b.failed.past.Ratio() > b.excess.past.Ratio():
 		s.Kind = health.Failing
 		s.Summary = a.Name + " fails"
 		s.Detail = fmt.Sprintf("%.0f%% of its calls end with an error.", 100*b.excess.rise.Ratio())

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/registry"
 )
@@ -17,7 +18,7 @@ const (
 	minPeerAge    = time.Minute
 )
 
-// inherit reads the latencies of older nodes that do the same work, so that a slowdown that comes with a deployment has a past
+// inherit reads the activity of older nodes that do the same work, so that a fault that comes with a deployment has a past
 // to be compared with. It begins early, because those restart next, and repeats for workers that are slow to register.
 func (m *Monitor) inherit(ctx context.Context) {
 	asked := make(map[string]bool)
@@ -73,7 +74,21 @@ func (b *baselines) inherit(now time.Time, activity []observe.Activity, age time
 	b.inheritedAt = now
 	for key, a := range partsOf(activity) {
 		if (calls{took: a.Took}).share(a.Failed).Ratio() < 0.5 {
-			b.inherited[key] = history{b.inherited[key].took.Plus(a.Took), age}
+			h := b.inherited[key]
+			h.took = h.took.Plus(a.Took)
+			h.failed += a.Failed - a.Canceled
+			h.span = age
+			b.inherited[key] = h
 		}
 	}
+}
+
+// normalErrors returns the share of errors that is no symptom. It is lower if older nodes have had few.
+func (h history) normalErrors() health.Share {
+	limit := h.share(h.failed)
+	limit.Part *= errorThreshold.factor
+	if limit.Whole >= usualCalls && limit.Ratio() < health.ApplicationErrorShare {
+		return limit
+	}
+	return health.Share{Part: health.ApplicationErrorShare * pastCalls, Whole: pastCalls}
 }

@@ -27,9 +27,9 @@ var (
 	peerThreshold = threshold{margin: 0.4, factor: 1, delay: changeAfter}
 )
 
-// A history is the latencies of the calls that have ended within some time.
+// A history is the calls that have ended within some time.
 type history struct {
-	took health.Histogram
+	calls
 	span time.Duration
 }
 

@@ -355,3 +355,39 @@ func TestLateFirstItemIsAProblem(t *testing.T) {
 		wantProblems(t, c.Node(0), "The first item of chat is slower than before on node-0")
 	})
 }
+
+// TestDeploymentWithMoreErrors restarts every node. Both functions then fail 6% of their calls, as one did before.
+func TestDeploymentWithMoreErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failEvery := map[string]int64{"worse": 1e6, "same": 16}
+		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			for function, n := range failEvery {
+				var calls atomic.Int64
+				s.MustRegister(function, func() error {
+					if calls.Add(1)%n == 0 {
+						return fmt.Errorf("%s got no answer", function)
+					}
+					return nil
+				})
+			}
+			return nil
+		}))
+		client := c.ClientOf([]int{0, 1})
+		var ids atomic.Int64
+		keepCalling(t, 100*time.Millisecond, func(ctx context.Context) {
+			keyed := client.With(mpreg.Key(fmt.Sprint(ids.Add(1))))
+			_, _ = keyed.Call(ctx, "worse")
+			_, _ = keyed.Call(ctx, "same")
+		})
+		testkit.Pass(70 * time.Second)
+		failEvery["worse"] = 16
+		for _, n := range c.Nodes() {
+			testkit.Must(t, n.Stop())
+			n.Restart()
+			testkit.Pass(3 * time.Second)
+		}
+		testkit.Pass(90 * time.Second)
+		wantProblems(t, c.Node(0), "worse fails on node-0")
+		wantExplained(t, c.Node(0), "worse fails on node-0", "node-0, node-1 started")
+	})
+}
