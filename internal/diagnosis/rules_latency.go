@@ -96,7 +96,7 @@ func (f *function) slowerThanBefore(s *Sample) *finding {
 	if len(reports) == 0 {
 		reports = f.slowdowns
 		found.predicate += " for callers"
-		found.detail = "No provider has slowed down. Calls may now go to a slower one, or the network or the CPU of these nodes is slow."
+		found.detail = "Those are forwarded calls. They may now go to a new or slower provider, or the network or the CPU of these nodes is slow."
 	}
 	found.detail = sentences(reports[0].Detail, found.detail, reports[0].began(s))
 	slow := make(map[string]bool)

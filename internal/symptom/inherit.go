@@ -85,8 +85,7 @@ func (b *baselines) inherit(now time.Time, activity []observe.Activity, age time
 
 // normalErrors returns the share of errors that is no symptom. It is lower if older nodes have had few.
 func (h history) normalErrors() health.Share {
-	limit := h.share(h.failed)
-	limit.Part *= errorThreshold.factor
+	limit := h.share(h.failed * int64(errorThreshold.factor))
 	if limit.Whole >= usualCalls && limit.Ratio() < health.ApplicationErrorShare {
 		return limit
 	}
