@@ -30,11 +30,13 @@ type bodySource struct {
 	timeout   time.Duration // without progress while the function waits
 	admission *admission.Controller
 	quota     *admission.Quota
+	gate      *headerGate // nil unless the response header must precede the first read
 
 	start    sync.Once
+	stop     sync.Once
 	batches  chan []chunk.Item // items that arrived together
 	progress chan struct{}     // signaled to restart the timeout
-	closed   chan struct{}     // closed by close
+	closed   chan struct{}     // closed by stopReading
 	ended    chan struct{}     // closed once err is set and the body is no longer being read
 	err      error             // why there are no more items; io.EOF at the end
 
@@ -132,6 +134,7 @@ var errResponded = bodyError(rpcerr.Canceled, "the call has ended")
 // run reads the body until it ends or the source is closed.
 func (s *bodySource) run() {
 	defer close(s.ended)
+	s.gate.wait(s.closed)
 	s.content = readerFunc(s.receive)
 	if s.gzipped {
 		defer s.charge(gzipReaderBytes)()
@@ -189,20 +192,34 @@ func (s *bodySource) emit() error {
 	}
 }
 
-// beginResponse must be called before the response header is written. s may be nil.
+// beginResponse must be called once the call has ended, before the rest of the response is written. s may be nil.
 func (s *bodySource) beginResponse() {
-	// Otherwise the server could take the rest of an abandoned body for the next request.
-	if s != nil && s.r.ProtoMajor == 1 && !s.complete.Load() {
-		s.w.Header().Set("Connection", "close")
+	if s == nil {
+		return
 	}
+	if s.gate == nil && readBlocksHeader(s.r) {
+		s.stopReading()
+	}
+	s.closeConnectionIfUnread()
 }
 
-// beginDuplex is beginResponse for a function that is still running, and may not have read yet. s may be nil.
+// beginDuplex must be called before the header of a streamed response is written. The function may
+// still be running, and may not have read yet. s may be nil.
 func (s *bodySource) beginDuplex() {
-	if s != nil && s.r.ProtoAtLeast(1, 1) && s.r.Header.Get("Expect") != "" && !s.received.Load() {
+	if s == nil {
+		return
+	}
+	if expectsContinue(s.r) && !s.received.Load() {
 		s.w.WriteHeader(http.StatusContinue) // after the response header it would be too late
 	}
-	s.beginResponse()
+	s.closeConnectionIfUnread()
+}
+
+// closeConnectionIfUnread keeps the server from taking the rest of an abandoned body for the next request.
+func (s *bodySource) closeConnectionIfUnread() {
+	if s.r.ProtoMajor == 1 && !s.complete.Load() {
+		s.w.Header().Set("Connection", "close")
+	}
 }
 
 // close ends the reading after the response has been written. s may be nil.
@@ -210,19 +227,26 @@ func (s *bodySource) close() {
 	if s == nil {
 		return
 	}
-	close(s.closed)
+	if s.r.ProtoMajor == 1 && !s.complete.Load() {
+		_ = http.NewResponseController(s.w).Flush() // fails only if the caller has disconnected
+	}
+	s.stopReading()
+}
+
+// stopReading ends the goroutine that reads the body, and waits for it. Each call gives the caller
+// another lingerTime to finish sending.
+func (s *bodySource) stopReading() {
+	s.stop.Do(func() { close(s.closed) })
 	s.start.Do(func() {
 		s.err = errResponded
 		close(s.ended)
 	})
 	if !s.complete.Load() {
-		control := http.NewResponseController(s.w)
 		deadline := time.Now()
 		if s.r.ProtoMajor == 1 {
 			deadline = deadline.Add(lingerTime)
-			_ = control.Flush() // fails only if the caller has disconnected
 		}
-		if control.SetReadDeadline(deadline) != nil {
+		if http.NewResponseController(s.w).SetReadDeadline(deadline) != nil {
 			return // the server ends a pending read once the handler has returned
 		}
 	}
