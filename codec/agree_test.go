@@ -85,6 +85,9 @@ func arrive(x any, t reflect.Type, first, then codec.Codec) (reflect.Value, erro
 // TestCodecsAgree holds JSON and CBOR against each other, with random types and values.
 // A value arrives as it was sent, and what does not fit is rejected by both or by neither.
 func TestCodecsAgree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes more than a second")
+	}
 	const types, valuesEach = 2500, 4
 	r := rand.New(rand.NewPCG(12, 0))
 	values, changed, refused := 0, 0, 0

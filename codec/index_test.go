@@ -27,6 +27,9 @@ func sameParts(t interface{ Fatalf(string, ...any) }, v codec.Value, paths [][]s
 }
 
 func TestIndex(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes more than a second")
+	}
 	long := strings.Repeat("x", 1000)
 	list := make([]any, 5000)
 	for i := range list {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/big"
 	"net/netip"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +36,13 @@ func stdJSON(t testing.TB, v any) string {
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
+// sameJSON compares two texts, in which U+FFFD may or may not be escaped. Where it replaces invalid
+// UTF-8, the codec and Go 1.26 escape it, and later versions of Go do not.
+func sameJSON[T string | []byte](a, b T) bool {
+	replacement := regexp.MustCompile(`\\+ufffd|\\*\x{fffd}`) // the option "string" escapes it twice
+	return replacement.ReplaceAllString(string(a), "\ufffd") == replacement.ReplaceAllString(string(b), "\ufffd")
+}
+
 // TestJSONIsStandard: values without floats in an any are written as encoding/json
 // writes them.
 func TestJSONIsStandard(t *testing.T) {
@@ -58,7 +66,7 @@ func TestJSONIsStandard(t *testing.T) {
 			t.Errorf("%T: %v", v, err)
 			continue
 		}
-		if want := "x" + stdJSON(t, v); string(got) != want {
+		if want := "x" + stdJSON(t, v); !sameJSON(string(got), want) {
 			t.Errorf("%T: got %s, want %s", v, got, want)
 		}
 	}
@@ -77,7 +85,7 @@ func TestJSONStringsAreStandard(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := codec.JSON{}.Append(nil, s)
-		if err != nil || string(got)+"\n" != b.String() {
+		if err != nil || !sameJSON(string(got)+"\n", b.String()) {
 			t.Fatalf("%q is written as %s, %v, want %s", s, got, err, b.String())
 		}
 		// The string must also be read as encoding/json reads it, raw and escaped.
@@ -119,6 +127,9 @@ func TestJSONDecodeIsStandard(t *testing.T) {
 		for _, f := range fresh {
 			want, got := f(), f()
 			wantErr := json.Unmarshal([]byte(text), want)
+			if !json.Valid([]byte(text)) { // if the destination is invalid too, Go versions differ in which they report
+				wantErr = json.Unmarshal([]byte(text), new(json.RawMessage))
+			}
 			err := codec.JSON{}.Decode([]byte(text), got)
 			if (err == nil) != (wantErr == nil) {
 				t.Errorf("%q into %T: error %v, want %v", text, got, err, wantErr)

@@ -172,6 +172,9 @@ func (f *callFailure) timeoutHint(e *mpreg.Error) string {
 	return "increase --timeout"
 }
 
+// alertUnknownCA is the TLS alert of a node that does not trust the issuer of a client certificate.
+const alertUnknownCA tls.AlertError = 48
+
 func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 	_, untrusted := errors.AsType[x509.UnknownAuthorityError](f.err)
 	_, plain := errors.AsType[tls.RecordHeaderError](f.err)
@@ -181,7 +184,7 @@ func (f *callFailure) unavailableHint(e *mpreg.Error) string {
 		return "check that a node is listening at " + maskURLs(f.target.URL) + ", or set --url or MPREG_URL"
 	case untrusted:
 		return "pass the cluster's CA certificate with --ca or MPREG_CA"
-	case f.target.TLSCert != "" && strings.Contains(said, "remote error: tls: unknown certificate authority"):
+	case f.target.TLSCert != "" && strings.Contains(said, alertUnknownCA.Error()):
 		return "check that a CA in the node's --tls-client-ca issued " + f.target.TLSCert
 	case plain:
 		return "the node does not use TLS; use a ws:// URL"

@@ -38,7 +38,11 @@ func (w *typeWriter) write(t reflect.Type) {
 		return
 	}
 	w.seen[t] = len(w.seen)
-	w.printf("%s %s %t(", t.Kind(), t.Name(), decodesItself(t))
+	name := t.Name()
+	if t == rawMessageType {
+		name = "RawMessage"
+	}
+	w.printf("%s %s %t(", t.Kind(), name, decodesItself(t))
 	if s := messageSchema(t, toDecode); s != nil { // a message may hide its fields
 		w.printf("%s);", encodeSchema(withoutWireKeywords(s)))
 		return

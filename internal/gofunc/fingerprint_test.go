@@ -2,6 +2,7 @@ package gofunc_test
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/gofunc"
@@ -67,5 +68,13 @@ func TestFingerprintIgnoresWhatCallersCannotSend(t *testing.T) {
 	}
 	if a, b := fingerprint(t, before()), fingerprint(t, after()); a != b {
 		t.Errorf("got %#x and %#x", a, b)
+	}
+}
+
+// Go 1.27 has renamed the type behind json.RawMessage. Nodes must agree on a function whichever Go built them.
+func TestFingerprintIgnoresGoVersion(t *testing.T) {
+	const released = 36997615
+	if got := fingerprint(t, func(json.RawMessage) {}); got != released {
+		t.Errorf("got the fingerprint %d, want %d", got, uint32(released))
 	}
 }

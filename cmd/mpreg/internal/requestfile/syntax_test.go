@@ -1,8 +1,7 @@
 package requestfile
 
 import (
-	"encoding/json"
-	"errors"
+	"strings"
 	"testing"
 )
 
@@ -16,9 +15,9 @@ func TestSyntaxAdvice(t *testing.T) {
 		comma   = "missing comma before this position"
 	)
 	for text, want := range map[string]string{
-		"{\"a\":[1,\n]}":         commaTooMany,
-		`{"a":1,}`:               commaTooMany,
-		`[1,,2]`:                 commaTooMany,
+		"{\"a\":[1,\n]}":         extraComma,
+		`{"a":1,}`:               extraComma,
+		`[1,,2]`:                 extraComma,
 		`[,1]`:                   "extra comma",
 		"// first\n{}":           comment,
 		"# first\n{}":            comment,
@@ -28,11 +27,11 @@ func TestSyntaxAdvice(t *testing.T) {
 		`{'a':1}`:                quotes,
 		`{"a":'b'}`:              quotes,
 		`{“a”:1}`:                quotes,
-		"cmds:\n  - name: a":     noJSON,
-		"---\ncmds: []":          noJSON,
-		"- name: a":              noJSON,
-		"name: a":                noJSON,
-		"true: a":                noJSON,
+		"cmds:\n  - name: a":     notJSON,
+		"---\ncmds: []":          notJSON,
+		"- name: a":              notJSON,
+		"name: a":                notJSON,
+		"true: a":                notJSON,
 		`{a:1}`:                  `keys need double quotes: {"name": "a"}`,
 		`{"a":True}`:             words,
 		`{"a":nil}`:              words,
@@ -67,16 +66,28 @@ func TestSyntaxAdvice(t *testing.T) {
 		`{"a":-`:                 "unexpected end of input: the { at 1:1 is not closed",
 		`{"a":tr ue}`:            words,
 		`{"a":- 1}`:              number,
-		"tru":                    noJSON,
+		"tru":                    notJSON,
 		"{\"a\":\n \"[\\\"":      `unexpected end of input: the " at 2:2 is not closed`,
 		`{"a":[[],"\"`:           `unexpected end of input: the " at 1:10 is not closed`,
 	} {
-		var value json.RawMessage
-		syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), &value))
-		if !ok {
-			t.Errorf("%s is JSON", text)
-		} else if got := syntaxAdvice([]byte(text), syntax); got != want {
-			t.Errorf("%s: %v:\ngot  %s\nwant %s", text, syntax, got, want)
+		if got := FindMistake([]byte(text)); got == nil || got.Advice != want {
+			t.Errorf("FindMistake(%q) = %+v, want the advice %q", text, got, want)
+		}
+	}
+}
+
+func TestMistakePosition(t *testing.T) {
+	for text, want := range map[string][2]int{
+		"":                         {1, 1},
+		"{\"a\":[1,\n]}":           {2, 1},
+		`{"é":nil}`:                {1, 7},
+		`{"a":"C:\user"}`:          {1, 11},
+		`[-0.5e+3,"\u00e9\n",1.x]`: {1, 23},
+		"{\r\n \"a\": [":           {2, 7},
+		strings.Repeat("[", 20000): {1, 1001},
+	} {
+		if got := FindMistake([]byte(text)); got == nil || [2]int{got.Line, got.Column} != want {
+			t.Errorf("FindMistake(%.40q) = %+v, want line and column %v", text, got, want)
 		}
 	}
 }
