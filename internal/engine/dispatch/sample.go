@@ -36,7 +36,7 @@ func (c *call) endSample(a *attempt, chained bool) {
 		return
 	}
 	var node string
-	if a.pick.Target.Value == nil {
+	if a.pick.Target.Local == nil {
 		node = c.request.dispatcher.Cluster.NodeName(a.pick.Target.Node.ID)
 	}
 	var result observe.Digest
