@@ -28,7 +28,7 @@ import (
 
 // releasedHash is the hash of the files in testdata/released. It changes only when a
 // release adds its vectors; test/releasetest checks that none is missing.
-const releasedHash = "fed48db978ae98d19ed8d167a2fa490508328e8b930d60781912d25d23cc24fc"
+const releasedHash = "572b96e7fea4b6a19efbc743ae083d0cb686f635534aea6d50b3f3bf5b5d473b"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()

@@ -82,7 +82,7 @@ func publish(t *testing.T) (env []string) {
 	testkit.Must(t, os.WriteFile(filepath.Join(repository, "objects", "info", "alternates"), []byte(objects), 0o600))
 
 	git = shell{dir: testkit.Root(), env: append(slices.Clip(env), "GIT_DIR="+repository, "GIT_WORK_TREE="+testkit.Root())}
-	wantPinInHistory(t, git, head)
+	wantUsablePin(t, git, head)
 	// With a fixed date, the same source is the same version, which the module cache and the build cache keep once.
 	date := strings.TrimSpace(git.run(t, "git", "show", "--no-patch", "--format=%cI", head))
 	git.env = append(git.env, "GIT_AUTHOR_DATE="+date, "GIT_COMMITTER_DATE="+date)
@@ -92,13 +92,22 @@ func publish(t *testing.T) (env []string) {
 	return env
 }
 
-// wantPinInHistory fails if mpreggrpc requires a commit that a rebase has dropped. The module cache might hide that.
-func wantPinInHistory(t *testing.T, git shell, head string) {
+// wantUsablePin fails if "go get" cannot install both modules at the commit head.
+func wantUsablePin(t *testing.T, git shell, head string) {
 	t.Helper()
 	pin := shell{dir: testkit.Root("mpreggrpc")}.version(t, mainModule)
 	revision := pin[strings.LastIndex(pin, "-")+1:] // the hash of a pseudo-version
+
+	// A rebase may have dropped the commit, which the module cache would hide.
 	if _, err := output(git.command(t, "git", "merge-base", "--is-ancestor", revision, head)); err != nil {
 		t.Fatalf("mpreggrpc/go.mod requires mpreg %s, which is not in the history; CONTRIBUTING.md tells how to move it: %v", pin, err)
+	}
+
+	// Go orders untagged commits by their second and then by their hash, not by their ancestry.
+	sortKey := func(commit string) string { return git.run(t, "git", "show", "--no-patch", "--format=%ct %H", commit) }
+	if isUntagged := revision != pin; isUntagged && sortKey(revision) > sortKey(head) {
+		t.Fatalf("mpreggrpc/go.mod requires mpreg %s, which Go takes to be newer than the current commit; "+
+			"give that commit a later time with git commit --amend --no-edit", pin)
 	}
 }
 
