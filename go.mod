@@ -7,6 +7,8 @@ ignore (
 	./test/chaos
 	./test/clienttest
 	./test/hosttest
+	./test/loadtest
+	./test/memorytest
 	./test/proxytest
 	./test/releasetest
 )

@@ -127,6 +127,7 @@ func TestPages(t *testing.T) {
 
 // TestFileChanges checks that a reloaded file applies to open connections.
 func TestFileChanges(t *testing.T) {
+	testkit.Slow(t)
 	url, file, _ := gateway(t, entry("a", "a", "call = [\"echo\"]"))
 	a := nodetest.Connect(t, url, mpreg.WithToken("a"))
 	_, err := a.Call(t.Context(), "echo", 1)

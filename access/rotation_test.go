@@ -16,6 +16,7 @@ import (
 // TestRotationUnderLoad has the provider sign with a key as soon as it publishes it, while tokens with
 // unknown key IDs use up the permitted fetches. Then the provider goes down.
 func TestRotationUnderLoad(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, testRotationUnderLoad)
 }
 

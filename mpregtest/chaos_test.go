@@ -7,12 +7,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // TestChaos: a minute after any mix of failures the nodes are one cluster
 // again.
 func TestChaos(t *testing.T) {
+	testkit.Slow(t)
 	const nodes, rounds, steps = 5, 4, 6
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -85,6 +86,7 @@ func TestConvergenceAfterMembershipChanges(t *testing.T) {
 // TestRestartAtOnce: if a node comes back before the others have noticed that
 // it was gone, they learn what it offers now.
 func TestRestartAtOnce(t *testing.T) {
+	testkit.Slow(t)
 	everywhere(t, func(t *testing.T) {
 		starts := 0
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {

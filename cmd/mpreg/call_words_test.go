@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestCallWhoseLookupUsesUpTheRateLimit(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	var calls atomic.Int64
 	url := checkedNode(t, mpreg.Config{}, registrations{"greet": func(name string) string { return "hi " + name }},

@@ -13,6 +13,7 @@ import (
 )
 
 func TestComplete(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("train", func(string) bool { return true })

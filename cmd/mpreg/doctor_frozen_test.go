@@ -4,10 +4,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestDoctorFrozenNode: the kernel accepts connections for a process that does not run.
 func TestDoctorFrozenNode(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must(t, err)

@@ -44,6 +44,7 @@ func examine(t *testing.T, status int, args ...string) (steps []string, all []ch
 }
 
 func TestDoctor(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	token := mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "me"}, "secret"))
 	plain, guarded := startNode(t, nil), startNode(t, nil, token)
@@ -121,6 +122,7 @@ func TestDoctorLeastPrivilege(t *testing.T) {
 
 // TestDoctorAsksBelowPath: a mounted node has its probes below its URL, and a listening one at the root, whatever the URL.
 func TestDoctorAsksBelowPath(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	mux := http.NewServeMux()
 	host := httptest.NewServer(mux)

@@ -5,9 +5,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestReportsMaskURLs(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const secret = "private-value"
 	gone := httptest.NewServer(http.NotFoundHandler())

@@ -21,6 +21,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestPrintResponse(t *testing.T) {
@@ -161,6 +162,7 @@ func TestEscapesOnlyOnTerminal(t *testing.T) {
 
 // TestOnTerminal: neither results nor errors control the terminal.
 func TestOnTerminal(t *testing.T) {
+	testkit.Slow(t)
 	script, err := exec.LookPath("script") // runs a command on a terminal of its own
 	if err != nil || runtime.GOOS != "linux" {
 		t.Skip("needs the script command of util-linux, as others have different flags: ", err)

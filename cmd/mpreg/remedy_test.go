@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // The tests in this file provoke an error, then do what it suggests.
@@ -99,6 +100,7 @@ func TestClientCertificateHint(t *testing.T) {
 }
 
 func TestURLSuggestion(t *testing.T) {
+	testkit.Slow(t)
 	t.Chdir(t.TempDir())
 	made(t, "cert")
 	for url, flags := range map[string][]string{

@@ -9,11 +9,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestSecretsAreRedacted plants secrets in all places where a node takes them, and looks for them in all
 // that it shows.
 func TestSecretsAreRedacted(t *testing.T) {
+	testkit.Slow(t)
 	inDirectory(t, "")
 	made(t, "cert")
 	key, err := os.ReadFile("node-key.pem")

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // binaryDir holds the binary that build compiles. TestMain creates it.
@@ -33,6 +34,7 @@ var compile = sync.OnceValues(func() ([]byte, error) {
 // build compiles this command, once for all tests, and returns the binary's path.
 func build(t *testing.T) string {
 	t.Helper()
+	testkit.SkipIfShort(t, "a build of the command")
 	out, err := compile()
 	if err != nil {
 		t.Fatalf("go build: %v\n%s", err, out)
@@ -63,6 +65,7 @@ func caller(t *testing.T, client *mpreg.Client, id int64, answered func()) {
 // TestTerminateUnderLoad sends SIGTERM while hundreds of calls are under way.
 // Each of them must be answered, or refused before it ran.
 func TestTerminateUnderLoad(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const clients, callersPerClient, callsBefore = 16, 16, 5_000
 
@@ -229,6 +232,7 @@ func (p *process) port(t *testing.T) string {
 // TestKilledProcess: calls no longer go to a node that was killed, and it finds
 // the others by itself when it is started again.
 func TestKilledProcess(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	binary := build(t)
 	first := start(t, binary, "--port=0", "--name=first")

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestDoctorListsProblems checks that the cluster's problems are no failure of a check.
 func TestDoctorListsProblems(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	url := startNode(t, func(register func(string, any, ...string)) {
 		register("pay", func() error { return errors.New("card\x1b refused") })
@@ -44,6 +46,7 @@ func TestDoctorFailsOnProblems(t *testing.T) {
 }
 
 func TestDoctorFindsSeparateClusters(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	empty := func(func(string, any, ...string)) {}
 	first, second := startNode(t, empty), startNode(t, empty)

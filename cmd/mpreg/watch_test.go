@@ -100,6 +100,7 @@ func TestWatch(t *testing.T) {
 // TestWatchThroughOutage: a node that stops is told of once, and the command
 // goes on when one listens again.
 func TestWatchThroughOutage(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	port := testkit.FreePort(t)
 	flags := []string{"--port", port, "--log-level", "error"}

@@ -18,6 +18,7 @@ import (
 )
 
 func TestRoutes(t *testing.T) {
+	testkit.Slow(t)
 	s := newTestService(t, slog.New(slog.DiscardHandler))
 	start(t, s)
 	c := newCustomer(t, "http://"+s.listener.Addr().String())
@@ -54,6 +55,7 @@ func TestRoutes(t *testing.T) {
 
 // Calls in flight at shutdown complete, although the port is closed.
 func TestStop(t *testing.T) {
+	testkit.Slow(t)
 	log := logBuffer{stopped: make(chan struct{})}
 	s := newTestService(t, slog.New(slog.NewTextHandler(&log, nil)))
 	begun, released := make(chan struct{}), make(chan struct{})
@@ -107,6 +109,7 @@ func TestStop(t *testing.T) {
 
 // The service stops if its HTTP server fails.
 func TestListenerFails(t *testing.T) {
+	testkit.Slow(t)
 	s := newTestService(t, slog.New(slog.DiscardHandler))
 	_, served := start(t, s)
 	s.listener.Close()

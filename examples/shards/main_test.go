@@ -161,6 +161,7 @@ func (f *fleet) drain(i int) {
 }
 
 func TestProcessesLoseNoWrite(t *testing.T) {
+	testkit.Slow(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("no SIGTERM")
 	}

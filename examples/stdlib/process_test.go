@@ -18,6 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // program prepares a process of the program.
@@ -85,6 +86,7 @@ func (w *witness) Write(p []byte) (int, error) {
 // The results do not depend on the number of nodes, and the nodes are still
 // running when the results are printed.
 func TestAsk(t *testing.T) {
+	testkit.Slow(t)
 	for _, nodes := range []int{1, 2, 8} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
 			out := &witness{t: t}

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -49,6 +50,7 @@ func costOf(g *wire.Gossip, bytes int) time.Duration {
 // messages, no tick is late and the machine cannot detect its own stall. -long logs that
 // case.
 func TestSimSlowCores(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	nodes, slowness := 40, []int{1, 10}
 	if *longFlag {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -115,6 +116,7 @@ func TestSimForgetsTheDead(t *testing.T) {
 // TestSimLongStall stalls a process for longer than the tombstone TTL.
 // Nodes that died meanwhile are resurrected only briefly.
 func TestSimLongStall(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(8)
 	w.tombstoneTTL = 60 * sec
@@ -183,6 +185,7 @@ func TestSimFarFuture(t *testing.T) {
 // cluster that came up in two parts becomes one nevertheless, and so does a cluster
 // that was divided for longer than nodes remember the dead.
 func TestSimBalancer(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	for seed := range uint64(10) {
 		w := newWorld(100 + seed)

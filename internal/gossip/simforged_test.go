@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -41,6 +42,7 @@ func TestSimForgedRecords(t *testing.T) {
 // TestSimFalseReports: one node reports all others as gone, again and again.
 // They refute, and the traffic is bounded.
 func TestSimFalseReports(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := stableCluster(t, 20)
 	liar, _ := w.neighbors()
@@ -94,6 +96,7 @@ func TestSimDigestFlood(t *testing.T) {
 // TestSimManyUnknown: a peer announces 100,000 nodes that do not exist. The others add
 // some of them, up to a bound; these die, and are forgotten.
 func TestSimManyUnknown(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := newWorld(3)
 	w.tombstoneTTL = 30 * sec
@@ -143,6 +146,7 @@ func TestSimManyUnknown(t *testing.T) {
 // TestSimRandomMessages: random messages from a neighbor change nothing for good,
 // whatever they contain.
 func TestSimRandomMessages(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	w := stableCluster(t, 10)
 	w.oracle.lax = true

@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestSimLongPartition: the seeds are gone for good, then the network is divided for an hour, in
 // both directions or in one. Each part forgets the other. When the network is whole again, all
 // nodes find each other.
 func TestSimLongPartition(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	seeds := uint64(10)
 	if *longFlag {

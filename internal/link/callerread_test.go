@@ -168,6 +168,9 @@ func inPieces(t *testing.T) func(host string) string {
 
 // TestCallerReads exercises every transfer of the read side between the read loop and callers.
 func TestCallerReads(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes more than a second")
+	}
 	for name, test := range map[string]struct {
 		secure  bool
 		through func(string) string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // mixedCall has long-tailed sizes, popular keys, and some empty results, streams and errors.
@@ -32,6 +33,7 @@ func mixedCall(r *rand.Rand) sample {
 }
 
 func TestProfile(t *testing.T) {
+	testkit.Slow(t)
 	const onset, lasts = 10 * time.Minute, 20 * time.Minute
 	for name, tt := range map[string]struct {
 		share  float64

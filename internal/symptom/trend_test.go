@@ -9,10 +9,12 @@ import (
 
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestCancellations cancels calls at random, with another probability from the fifth minute on.
 func TestCancellations(t *testing.T) {
+	testkit.Slow(t)
 	const minute, onset = time.Minute, 5 * time.Minute
 	for name, tt := range map[string]struct {
 		perSecond       int
@@ -64,6 +66,7 @@ func snapshot(a *observe.Activity) func() []observe.Activity {
 
 // TestErrorsAndOutliers mixes errors and long calls into calls of random duration, with other shares for 20 minutes.
 func TestErrorsAndOutliers(t *testing.T) {
+	testkit.Slow(t)
 	const onset, lasts = 5 * time.Minute, 20 * time.Minute
 	type shares struct{ failed, long float64 }
 	for name, tt := range map[string]struct {

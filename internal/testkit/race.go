@@ -13,11 +13,12 @@ func Race() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
-// Large marks a test of scale, such as many nodes or megabytes, that takes seconds with the race detector. It then
-// runs only with MPREG_TEST_LARGE=race, as in the stress stage of .ci/run. Without the detector it always runs.
+// Large marks a test of scale, such as many nodes or megabytes. It is [Slow], and the race detector would make it
+// many times slower, so with the detector it runs only if MPREG_TEST_LARGE=race, as in the stress stage of .ci/run.
 // Smaller tests must cover the same code.
 func Large(t testing.TB) {
 	t.Helper()
+	Slow(t)
 	if Race() && os.Getenv("MPREG_TEST_LARGE") != "race" {
 		t.Skip("with the race detector, this large test needs MPREG_TEST_LARGE=race")
 	}

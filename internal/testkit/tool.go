@@ -16,6 +16,12 @@ func SkipIfShort(t testing.TB, what string) {
 	}
 }
 
+// Slow marks a test that takes about a second or more, such as a simulation of a long period. -short skips it.
+func Slow(t testing.TB) {
+	t.Helper()
+	SkipIfShort(t, "more than a second")
+}
+
 // Missing skips a test that lacks a tool, or fails it if the variable is set to "require".
 func Missing(t testing.TB, variable, tool string) {
 	t.Helper()

@@ -35,6 +35,7 @@ func withTokens(t *testing.T, lines string) (string, mpreg.Option) {
 
 // TestCertificateIsReplaced: new connections see a new certificate, and those that are open go on.
 func TestCertificateIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
@@ -106,6 +107,7 @@ func TestClientCA(t *testing.T) {
 // TestTokenFile: the token of a file is asked of everybody and shown to other nodes, and can be
 // replaced without a moment in which no token works.
 func TestTokenFile(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	name, shown := withTokens(t, "\ufeff# of the cluster\r\n\r\n old \r\n")
 	s := nodetest.Serve(t, mpreg.Config{TokenFile: name})

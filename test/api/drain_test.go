@@ -68,6 +68,7 @@ func TestDrain(t *testing.T) {
 // TestDrainUnderLoad checks that each call either succeeds or did not run, at whatever
 // moment the node drains.
 func TestDrainUnderLoad(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	s := nodetest.NewServer(t, mpreg.Config{})
 	stop := nodetest.Run(t, s)

@@ -84,6 +84,7 @@ func TestExpiryInJSON(t *testing.T) {
 // TestExpiryInGo checks that clients and nodes in Go open another link when their token expires, and
 // that no call is lost.
 func TestExpiryInGo(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithToken("node"), mpreg.WithAuthenticator(forAnHour)}

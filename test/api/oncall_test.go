@@ -71,6 +71,7 @@ func searchAll(t *testing.T, client *mpreg.Client, configure func(*mpreg.Command
 }
 
 func TestLostProviders(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 4, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			return s.Register("search", func() {}, [][]string{{"shard=0"}, {"shard=0", "shard=1"}, {"shard=2"}, {"shard=3"}}[i]...)

@@ -38,6 +38,7 @@ func (f *fragileWorkers) wantBlamed(err error) {
 }
 
 func TestFatalCallCostsTwoWorkers(t *testing.T) {
+	testkit.Slow(t)
 	calls := map[string]func(context.Context, *mpreg.Client) error{
 		"call": func(ctx context.Context, c *mpreg.Client) error {
 			_, err := c.Call(ctx, "f", 100, true)

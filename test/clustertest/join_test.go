@@ -134,6 +134,7 @@ func TestReadyNodeAndPeersKnowEachOther(t *testing.T) {
 }
 
 func TestFrozenPeerDelaysReadinessBriefly(t *testing.T) {
+	testkit.Slow(t)
 	for _, frozen := range []int{0, 3} { // a seed, and another node
 		inBubble(t, fmt.Sprint("node ", frozen), func(t *testing.T) {
 			c := mpregtest.NewCluster(t, 4, mpregtest.Seeds(2), mpregtest.Latency(10*time.Millisecond))
@@ -149,6 +150,7 @@ func TestFrozenPeerDelaysReadinessBriefly(t *testing.T) {
 
 // TestNodesJoinTogether restarts two nodes at once, which are also each other's seeds.
 func TestNodesJoinTogether(t *testing.T) {
+	testkit.Slow(t)
 	const nodes = 8
 	for trial := range 10 { // the order of their connections varies
 		inBubble(t, fmt.Sprint(trial), func(t *testing.T) {

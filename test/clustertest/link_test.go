@@ -84,6 +84,7 @@ func TestLargeCallWhileLinksSettle(t *testing.T) {
 
 // TestCallsWhileLinksSettle: no call is lost, whenever it begins.
 func TestCallsWhileLinksSettle(t *testing.T) {
+	testkit.Slow(t)
 	for range 5 {
 		lx, ux := testkit.Listen(t)
 		ly, uy := testkit.Listen(t)
@@ -119,6 +120,7 @@ func TestCallsWhileLinksSettle(t *testing.T) {
 
 // TestTwoURLsOfOneNode: the dialing node gives up the second link.
 func TestTwoURLsOfOneNode(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		m := testkit.NewNetwork("b", "a")
 		m["alias"] = m["b"]
@@ -208,6 +210,7 @@ func TestOneLinkBetweenTwoNodes(t *testing.T) {
 // TestNoNodeRejectsItself: a node dials its peers only when it has room for
 // their links.
 func TestNoNodeRejectsItself(t *testing.T) {
+	testkit.Slow(t)
 	peers := make([]string, 64)
 	for i := range peers {
 		peers[i] = fmt.Sprintf("%s/%d", testkit.Nowhere, i)

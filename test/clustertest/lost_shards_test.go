@@ -175,6 +175,7 @@ func TestReplicatedWorkersExitTogether(t *testing.T) {
 
 // The report outlives every node that saw the provider go, but not its 10 minutes.
 func TestMissingShardSurvivesRollingRestart(t *testing.T) {
+	testkit.Slow(t)
 	for reason, remove := range map[string]func(*mpregtest.Node){
 		"has stopped": func(n *mpregtest.Node) { _ = n.Stop() },
 		"has died":    (*mpregtest.Node).Kill,

@@ -54,6 +54,7 @@ func callAtRate(t *testing.T, client *mpreg.Client, perSecond, seconds int) (ser
 
 // TestSteeredCallsOverflow needs more replicas than one call has attempts.
 func TestSteeredCallsOverflow(t *testing.T) {
+	testkit.Slow(t)
 	for name, option := range map[string]mpreg.CallOption{"key": mpreg.Key("hot"), "prefer": mpreg.Prefer("node-3")} {
 		for _, timeout := range []time.Duration{0, 610 * time.Millisecond} {
 			t.Run(fmt.Sprint(name, ", timeout ", timeout), func(t *testing.T) {
@@ -117,6 +118,7 @@ func TestShortTimeoutsDoNotMoveKeysOfOthers(t *testing.T) {
 }
 
 func TestHotKeyWithShortTimeoutRecoversFromSpike(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		client := limitedReplicas(t, 8).Node(0).Server().Client().With(mpreg.Key("hot"), mpreg.Timeout(490*time.Millisecond))
 		callAtRate(t, client, 240, 3)

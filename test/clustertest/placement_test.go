@@ -103,6 +103,7 @@ func TestPreferOverloaded(t *testing.T) {
 // TestKey: all nodes send calls with the same key to the same node, and most keys stay where they are when
 // another node is gone.
 func TestKey(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := whereabouts(t, 5, nowhere)
 		place := func(key string, by int) string {

@@ -18,6 +18,7 @@ import (
 // recomputed concurrently. The request must finish even if one function exits its
 // goroutine, as t.Fatal does.
 func TestRecomputedInputGoexit(t *testing.T) {
+	testkit.Slow(t)
 	for range 50 { // which of the two is missed first is chance
 		synctest.Test(t, testRecomputedInputGoexit)
 	}

@@ -36,6 +36,7 @@ func (c counting) Decode(data []byte, v any) error {
 // TestRelayOf16MiB: a node does not decode or change the values that it passes
 // on.
 func TestRelayOf16MiB(t *testing.T) {
+	testkit.Slow(t)
 	relays, knows := newCounting(), newCounting()
 	far := nodetest.Serve(t, mpreg.Config{}, mpreg.WithCodec(knows))
 	received := make(chan [sha256.Size]byte, 2)

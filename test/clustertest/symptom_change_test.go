@@ -31,6 +31,7 @@ func wantExplained(t *testing.T, n *mpregtest.Node, title, words string) {
 }
 
 func TestChangedCallsAreProblems(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
 		c := mpregtest.NewCluster(t, 4, mpregtest.Seeds(1), mpregtest.Latency(time.Millisecond))

@@ -87,6 +87,7 @@ func subscribe(t *testing.T, c *mpreg.Client, n int, interval time.Duration) {
 }
 
 func TestHealthyClusterHasNoProblems(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
 		c := mpregtest.NewCluster(t, 6, mpregtest.Setup(func(i int, s *mpreg.Server) error {
@@ -164,6 +165,7 @@ func TestRandomErrorsOfManyNodesAreNoProblem(t *testing.T) {
 }
 
 func TestSlowDependencyIsListedFirst(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		var delay atomic.Int64
 		c := mpregtest.NewCluster(t, 2)

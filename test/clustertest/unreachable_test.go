@@ -16,6 +16,7 @@ import (
 // TestUnreachableNodes: a node that can't be dialed is still called, by nodes
 // that it has a link to and by others.
 func TestUnreachableNodes(t *testing.T) {
+	testkit.Slow(t)
 	for _, n := range []int{3, 24} {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -102,6 +103,7 @@ func TestRelayAroundBrokenLink(t *testing.T) {
 // TestStoppedNodeIsFoundAgain: the only node that was told of a node's address is gone. The others
 // still find the node when it starts again there, whether it had crashed or was stopped.
 func TestStoppedNodeIsFoundAgain(t *testing.T) {
+	testkit.Slow(t)
 	for _, crash := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := mpregtest.NewCluster(t, 4, mpregtest.Config(func(i int, cfg *mpreg.Config) {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var (
@@ -18,6 +20,7 @@ var (
 
 // TestLinks checks that each relative link in every Markdown file leads to an existing file and heading.
 func TestLinks(t *testing.T) {
+	testkit.Slow(t)
 	for _, d := range markdownFiles(t) {
 		for _, target := range localLinks(d) {
 			if _, err := os.Stat(filepath.Join(root, target.file)); err != nil {

@@ -14,10 +14,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestLogKeys: docs/operations/monitoring.md lists every log attribute key.
 func TestLogKeys(t *testing.T) {
+	testkit.Slow(t)
 	var listed []string
 	for _, row := range regexp.MustCompile("(?m)^\\| `.*?` \\|").FindAllString(read(t, "docs/operations/monitoring.md").section(t, "Logs").text, -1) {
 		for _, key := range regexp.MustCompile("`([a-z_]+)`").FindAllStringSubmatch(row, -1) {

@@ -206,6 +206,7 @@ func wantFailure(t *testing.T, where, name string, err error) {
 }
 
 func TestSameErrorOnEveryPath(t *testing.T) {
+	testkit.Slow(t)
 	wrap := mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)

@@ -31,6 +31,7 @@ const graphsPerSeed, chainsPerSeed = 12, 4
 //	go test ./test/graphtest -run TestOptions -graph.seeds=5000 -timeout=0
 //	go test ./test/graphtest -run TestOptions -graph.first=1234 -graph.seeds=1
 func TestOptions(t *testing.T) {
+	testkit.Slow(t)
 	var ran, chained int
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {

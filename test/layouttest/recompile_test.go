@@ -3,11 +3,14 @@ package layouttest_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestTestsShareTheLibrary checks that no test makes Go compile other packages of the library again. That happens
 // if a package has tests inside it, and any of its tests imports a package that depends on it.
 func TestTestsShareTheLibrary(t *testing.T) {
+	testkit.Slow(t)
 	const format = `{{if and .ForTest .DepOnly}}{{.ImportPath}}{{"\n"}}{{end}}`
 	copies := make(map[string]int)
 	for line := range strings.Lines(output(t, "go", "list", "-C", "../..", "-test", "-deps", "-f", format, "./...")) {

@@ -5,4 +5,9 @@
 // and reports its peak resident memory above idle as a multiple of the limit:
 //
 //	go test ./test/memorytest -run '^$' -bench . -benchtime 1x
+//
+// On Linux it also checks that an upload through a relay needs little memory in every process, and
+// completes while the nodes drain. To upload 10 GiB and print each process's peak resident memory:
+//
+//	go test ./test/memorytest -run Upload -v -upload.mib=10240
 package memorytest

@@ -20,6 +20,12 @@ const benchLimit = 32 << 20
 const nodeVariable = "MPREG_TEST_MEMORY_NODE"
 
 func TestMain(m *testing.M) {
+	if role := os.Getenv(roleVariable); role != "" {
+		if err := playUploadRole(role); err != nil {
+			panic(err)
+		}
+		return
+	}
 	if os.Getenv(nodeVariable) == "" {
 		os.Exit(m.Run())
 	}

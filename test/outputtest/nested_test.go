@@ -104,6 +104,7 @@ func descend(ctx context.Context, depth int) (mpreg.Value, error) {
 }
 
 func TestCycleFails(t *testing.T) {
+	testkit.Slow(t)
 	for name, tt := range map[string]struct {
 		nodes  int
 		client func(context.Context, *mpreg.Server, *mpreg.Client) *mpreg.Client

@@ -13,6 +13,7 @@ import (
 
 // TestCallsOfRestartingWorker plays the worker of a supervised process, and calls it from its own node and from another.
 func TestCallsOfRestartingWorker(t *testing.T) {
+	testkit.Slow(t)
 	log := supervisingNode{&testkit.Journal{All: true}, t}
 	host := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	other := nodetest.Serve(t, mpreg.Config{Peers: []string{host.URL()}})

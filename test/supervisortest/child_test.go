@@ -107,6 +107,7 @@ func (f *fixture) expectLost(result <-chan testkit.Outcome[string], cause string
 }
 
 func TestHungWorkerIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	f := newFixture(t, shortPings, "exec cat")
 	result := f.call("")

@@ -76,6 +76,7 @@ func runWorker(dir string) {
 
 // TestReplaceUnderLoad: every call of a function that is not idempotent succeeds and runs once, also from another node.
 func TestReplaceUnderLoad(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	deploy := func(code string) { testkit.Must(t, os.WriteFile(filepath.Join(dir, "code"), []byte(code), 0o600)) }

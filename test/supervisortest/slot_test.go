@@ -173,6 +173,7 @@ func TestBackoff(t *testing.T) {
 // TestReplaceAwaitsFunctionsAndStreams: the old process serves until the new one has all its functions, and its stream
 // outlasts both the drain timeout and the replacement.
 func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{DrainTimeout: 300 * time.Millisecond})
 	p.supervise(1)
@@ -256,6 +257,7 @@ func TestReplaceFails(t *testing.T) {
 
 // TestCrashAfterTakingOver: the command's remaining process stays.
 func TestCrashAfterTakingOver(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(2)
@@ -290,6 +292,7 @@ func TestCrashDuringReplacement(t *testing.T) {
 
 // TestReplaceSeveralCommands: one that cannot start is tried at once despite its backoff, and does not hold up the other.
 func TestReplaceSeveralCommands(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(1)
@@ -314,6 +317,7 @@ func (w puppet) awaitClose() {
 
 // TestReplaceKeepsKeys: each new process gets exactly the keys of an old one.
 func TestReplaceKeepsKeys(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	var answering sync.WaitGroup
@@ -373,6 +377,7 @@ func TestStandbyGetsNoShardedKey(t *testing.T) {
 
 // TestConcurrentReplacements: the second waits for the first, and then replaces what was started before it was called.
 func TestConcurrentReplacements(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(1)
@@ -393,6 +398,7 @@ func TestConcurrentReplacements(t *testing.T) {
 }
 
 func TestStuckWorkerIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	const limited = `{"fun":"f","max_concurrent":2}`
 	p := newPuppets(t, mpreg.Config{StuckWorkerTimeout: 20 * time.Millisecond})

@@ -34,6 +34,7 @@ func expectHistory(t *testing.T, w mpreg.WorkerStatus, restarts, crashes int, la
 }
 
 func TestStatus(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(1)
@@ -73,6 +74,7 @@ func TestStatus(t *testing.T) {
 
 // TestLingeringWorkerIsReplaced stops a worker during a call that keeps it alive.
 func TestLingeringWorkerIsReplaced(t *testing.T) {
+	testkit.Slow(t)
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(1)

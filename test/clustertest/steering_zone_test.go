@@ -1,4 +1,4 @@
-package steeringtest_test
+package clustertest_test
 
 import (
 	"slices"
@@ -15,13 +15,14 @@ import (
 // TestCallsStayInTheirZone has three zones of four nodes. Half of each provide "nested" and half "work", so that every call
 // leaves its node. A client lists all nodes, those of its zone first.
 func TestCallsStayInTheirZone(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		const size, count = 4, 12
-		c := newCluster(t, count, zones(size), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+		c := newSteeringCluster(t, count, zones(size), mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			s.Unregister([]string{"work", "nested"}[i%2])
 			return nil
 		}))
-		var clients []*client
+		var clients []*trackedClient
 		for first := range count {
 			var order []int
 			for k := range count {
@@ -65,7 +66,7 @@ func TestCallsStayInTheirZone(t *testing.T) {
 
 func TestOverloadedZoneOverflows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 6, zones(2), mpregtest.Setup(func(i int, s *mpreg.Server) error {
+		c := newSteeringCluster(t, 6, zones(2), mpregtest.Setup(func(i int, s *mpreg.Server) error {
 			return s.Register("limited", mpreg.Func(func(d time.Duration) { testkit.Pass(d) }, mpreg.MaxConcurrent(2)))
 		}))
 		cl := c.client(c.urls(0, 1))
@@ -86,11 +87,11 @@ func TestOverloadedZoneOverflows(t *testing.T) {
 
 func TestClientsStayAwayFromFullZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, zones(1), mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.MaxInFlight = 2 + 100*i }))
+		c := newSteeringCluster(t, 2, zones(1), mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.MaxInFlight = 2 + 100*i }))
 		cl := c.client(c.urls(0, 1))
 		cl.mustCall("work", 0)
 		testkit.Pass(time.Minute)
-		stop := c.keepCalling(slices.Repeat([]*client{cl}, 5))
+		stop := c.keepCalling(slices.Repeat([]*trackedClient{cl}, 5))
 		testkit.Pass(4 * time.Minute)
 		stop()
 		if cl.node() != 1 {
@@ -105,7 +106,7 @@ func TestClientsStayAwayFromFullZone(t *testing.T) {
 
 func TestChainReturnsToZone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 4, zones(2))
+		c := newSteeringCluster(t, 4, zones(2))
 		c.Node(0).Server().Unregister("work")
 		c.WaitConverged()
 		r := mpreg.NewRequest()
@@ -119,13 +120,14 @@ func TestChainReturnsToZone(t *testing.T) {
 }
 
 func TestOwnPreferenceWins(t *testing.T) {
-	for name, urls := range map[string]func(*cluster) string{
-		"list":      func(c *cluster) string { return c.urls(0, 1, 2, 3, 4, 5) },
-		"balancer":  func(*cluster) string { return balancer },
-		"referrals": func(c *cluster) string { return c.urls(0) },
+	testkit.Slow(t)
+	for name, urls := range map[string]func(*steeringCluster) string{
+		"list":      func(c *steeringCluster) string { return c.urls(0, 1, 2, 3, 4, 5) },
+		"balancer":  func(*steeringCluster) string { return balancerURL },
+		"referrals": func(c *steeringCluster) string { return c.urls(0) },
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			c := newCluster(t, 6, zones(2))
+			c := newSteeringCluster(t, 6, zones(2))
 			cl := c.client(urls(c))
 			for range 60 {
 				node, err := mpreg.Call[int](t.Context(), cl.With(mpreg.Prefer("zone=2")), "work", 0)
@@ -143,7 +145,7 @@ func TestOwnPreferenceWins(t *testing.T) {
 
 func TestMixedPreferencesDoNotMoveClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, zones(1))
+		c := newSteeringCluster(t, 3, zones(1))
 		cl := c.client(c.urls(0, 1, 2))
 		for _, zone := range slices.Repeat([]string{"zone=1", "zone=2", "zone=1", "zone=0", "zone=1"}, 40) {
 			_, err := cl.With(mpreg.Prefer(zone)).Call(t.Context(), "work", 0)

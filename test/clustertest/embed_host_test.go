@@ -1,4 +1,4 @@
-package embedtest_test
+package clustertest_test
 
 import (
 	"context"
@@ -89,7 +89,7 @@ func TestDrainOverHostsHTTP(t *testing.T) {
 
 func TestBeforeDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, where())
+		c := newEmbeddedCluster(t, 2, registerWhere())
 		s := c.Node(1).Server()
 		var steps []string
 		failure := errors.New("disk full")
@@ -112,7 +112,7 @@ func TestBeforeDrain(t *testing.T) {
 
 func TestStuckBeforeDrainCostsNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("sleep", testkit.Pass) })
+		c := newEmbeddedCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("sleep", testkit.Pass) })
 		s := c.Node(0).Server()
 		failure := errors.New("disk full")
 		s.BeforeDrain(func(context.Context) error { return failure })
@@ -131,7 +131,7 @@ func TestStuckBeforeDrainCostsNoCall(t *testing.T) {
 
 func TestAcceptedHandlerFinishesItsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 2, where())
+		c := newEmbeddedCluster(t, 2, registerWhere())
 		s := c.Node(1).Server()
 		s.Handle("POST /transfer", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			sender, err := s.ClientFor(r)

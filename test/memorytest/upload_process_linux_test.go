@@ -1,4 +1,4 @@
-package uploadtest_test
+package memorytest_test
 
 import (
 	"bufio"
@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"testing"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -23,23 +22,17 @@ import (
 // roleVariable makes the test binary act as a node, or as a caller with the named protocol.
 const roleVariable = "MPREG_TEST_UPLOAD_ROLE"
 
-func TestMain(m *testing.M) {
-	var err error
-	switch role := os.Getenv(roleVariable); role {
-	case "":
-		os.Exit(m.Run())
-	case "node":
+// playUploadRole runs one process of the upload test.
+func playUploadRole(role string) (err error) {
+	if role == "node" {
 		err = serve(os.Args[1:])
-	default:
+	} else {
 		err = call(role, os.Args[1], os.Args[2])
 	}
-	if err == nil {
-		err = reportMemory()
-	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+		return err
 	}
+	return reportMemory()
 }
 
 // say reports a line to the test.

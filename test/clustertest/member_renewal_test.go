@@ -1,4 +1,4 @@
-package membershiptest_test
+package clustertest_test
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 // TestRenewedNodeCredentialsLoseNoCall has two nodes call each other while their identities expire at different times.
 // A new connection may be closed as a duplicate of the expired one, on which calls are still arriving.
 func TestRenewedNodeCredentialsLoseNoCall(t *testing.T) {
+	testkit.Slow(t)
 	for step := range 6 {
 		lifetimes := map[string]time.Duration{
 			"node-0": time.Duration(5000+17*step) * time.Millisecond,
@@ -50,17 +51,18 @@ func TestRenewedNodeCredentialsLoseNoCall(t *testing.T) {
 
 // TestExpiryWithUnreachableNode expires all connections at once. Only the node behind NAT can open new ones.
 func TestExpiryWithUnreachableNode(t *testing.T) {
+	testkit.Slow(t)
 	authenticate := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 		return mpreg.Identity{Node: true, Expires: time.Now().Truncate(5 * time.Second).Add(5 * time.Second)}, nil
 	}
 	for _, size := range []int{2, 4} {
 		inBubble(t, fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			c := newCluster(t, size, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+			c := newUnjoinedCluster(t, size, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 				cfg.Peers, cfg.Unreachable = []string{"ws://node-0"}, i == 1
 				return []mpreg.ServerOption{mpreg.WithAuthenticator(authenticate), mpreg.WithToken("node")}
 			})
 			c.WaitConverged()
-			stopShort, stopLong := keepCalling(t, c.Nodes(), 7*time.Millisecond), keepCalling(t, c.Nodes(), 700*time.Millisecond)
+			stopShort, stopLong := keepCallingNeighbors(t, c.Nodes(), 7*time.Millisecond), keepCallingNeighbors(t, c.Nodes(), 700*time.Millisecond)
 			testkit.Pass(16 * time.Second)
 			stopShort()
 			stopLong()
@@ -74,13 +76,13 @@ func TestTokenRotation(t *testing.T) {
 	for _, size := range []int{3, 20} {
 		inBubble(t, fmt.Sprint(size, " nodes"), func(t *testing.T) {
 			d := newDirectory(t)
-			c := newCluster(t, size, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+			c := newUnjoinedCluster(t, size, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 				cfg.Peers, cfg.Unreachable = []string{"ws://node-0"}, i == 1
 				cfg.TokenFile = d.write(fmt.Sprint(i), "old")
 				return nil
 			})
 			c.WaitConverged()
-			stopShort, stopLong := keepCalling(t, c.Nodes(), 900*time.Millisecond), keepCalling(t, c.Nodes(), 2*time.Minute)
+			stopShort, stopLong := keepCallingNeighbors(t, c.Nodes(), 900*time.Millisecond), keepCallingNeighbors(t, c.Nodes(), 2*time.Minute)
 			for _, tokens := range [][]string{{"old", "new"}, {"new", "old"}, {"new"}} {
 				for i := range size {
 					d.write(fmt.Sprint(i), tokens...)
@@ -105,12 +107,12 @@ func TestShortLivedTokens(t *testing.T) {
 		d := newDirectory(t)
 		renew := func() string { return d.write("token", time.Now().Add(time.Minute).Format(time.RFC3339)) }
 		file := renew()
-		c := newCluster(t, 2, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 2, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.TokenFile = file
 			return []mpreg.ServerOption{mpreg.WithAuthenticator(authenticate)}
 		})
 		c.WaitConverged()
-		stop := keepCalling(t, c.Nodes(), 3*time.Minute)
+		stop := keepCallingNeighbors(t, c.Nodes(), 3*time.Minute)
 		for range 4 {
 			testkit.Pass(45 * time.Second)
 			renew()
@@ -131,7 +133,7 @@ func TestLeakedTokenRevealsNoSuccessor(t *testing.T) {
 			}
 			return mpreg.Identity{Node: true, Recheck: time.Second}, nil
 		}
-		c := newCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.Peers, cfg.Unreachable = []string{"ws://node-0"}, i == 2
 			if i == 2 {
 				return []mpreg.ServerOption{mpreg.WithToken("old"), mpreg.WithAuthenticator(spy)}
@@ -140,7 +142,7 @@ func TestLeakedTokenRevealsNoSuccessor(t *testing.T) {
 			return nil
 		})
 		c.WaitConverged()
-		stop := keepCalling(t, c.Nodes()[:2], 100*time.Millisecond)
+		stop := keepCallingNeighbors(t, c.Nodes()[:2], 100*time.Millisecond)
 		d.write("token", "new")
 		testkit.Pass(75 * time.Second)
 		stop()

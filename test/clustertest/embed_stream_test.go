@@ -1,4 +1,4 @@
-package embedtest_test
+package clustertest_test
 
 import (
 	"errors"
@@ -32,7 +32,7 @@ func TestEndOfFunctionReleasesBlockedYield(t *testing.T) {
 					}
 				}
 			}
-			c := newCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("feed", feed) })
+			c := newEmbeddedCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("feed", feed) })
 			var got, want int
 			var last error
 			for _, err := range c.Node(0).Client().Stream(t.Context(), "feed") {

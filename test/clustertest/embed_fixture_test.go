@@ -1,11 +1,9 @@
-package embedtest_test
+package clustertest_test
 
 import (
 	"sync"
 	"testing"
 	"time"
-
-	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -13,27 +11,25 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func newCluster(t *testing.T, n int, setup func(int, *mpreg.Server) error) *mpregtest.Cluster {
+func newEmbeddedCluster(t *testing.T, n int, setup func(int, *mpreg.Server) error) *mpregtest.Cluster {
 	quiet := func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)} }
 	return mpregtest.NewCluster(t, n, mpregtest.Latency(time.Millisecond), mpregtest.Seeds(min(n, 3)),
 		mpregtest.ServerOptions(quiet), mpregtest.Setup(setup))
 }
 
-// where registers a function of that name, which returns the name of its node.
-func where(opts ...mpreg.FuncOption) func(int, *mpreg.Server) error {
+// registerWhere registers the function "where", which returns the name of its node.
+func registerWhere(opts ...mpreg.FuncOption) func(int, *mpreg.Server) error {
 	return func(_ int, s *mpreg.Server) error {
 		return s.Register("where", mpreg.Func(func(...any) string { return s.Name() }, opts...))
 	}
 }
 
-const keys = 100
+const placedKeys = 100
 
-// place returns the node that runs "where" for each key.
-func place(t *testing.T, client *mpreg.Client) (nodes [keys]string) {
+// placeKeys returns the node that runs "where" for each key.
+func placeKeys(t *testing.T, client *mpreg.Client) (nodes [placedKeys]string) {
 	var running sync.WaitGroup
-	for key := range keys {
+	for key := range placedKeys {
 		running.Go(func() {
 			var err error
 			if nodes[key], err = mpreg.Call[string](t.Context(), client.With(mpreg.Key(key)), "where"); err != nil {

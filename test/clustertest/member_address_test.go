@@ -1,4 +1,4 @@
-package membershiptest_test
+package clustertest_test
 
 import (
 	"context"
@@ -32,6 +32,7 @@ var departures = map[string]func(*mpregtest.Node){
 // TestReusedAddress gives the address of node 2 to another cluster with the same ID and no credentials. Nodes 0 and 1 are
 // the first cluster, node 3 is the seed of the other, and node 4 never runs.
 func TestReusedAddress(t *testing.T) {
+	testkit.Slow(t)
 	for name, occupant := range map[string]struct {
 		name  string
 		peers []string
@@ -45,7 +46,7 @@ func TestReusedAddress(t *testing.T) {
 			inBubble(t, name+"/"+how, func(t *testing.T) {
 				var logs [5]warnings
 				reused := false
-				c := newCluster(t, 5, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+				c := newUnjoinedCluster(t, 5, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 					cfg.Peers = nil
 					switch {
 					case i == 2 && reused:
@@ -78,7 +79,7 @@ func TestReusedAddress(t *testing.T) {
 func TestStaleLookup(t *testing.T) {
 	inBubble(t, "WithPeers", func(t *testing.T) {
 		var reused atomic.Bool
-		c := newCluster(t, 4, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 4, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.Peers = nil
 			if i == 3 || reused.Load() {
 				cfg.Peers = urls(3)
@@ -104,6 +105,7 @@ func TestStaleLookup(t *testing.T) {
 
 // TestSuccessorIsFound restarts node 2 at its address while it can reach no seed. Node 3 is the seed that has gone.
 func TestSuccessorIsFound(t *testing.T) {
+	testkit.Slow(t)
 	for name, successor := range map[string]struct {
 		name  string
 		peers []string
@@ -116,7 +118,7 @@ func TestSuccessorIsFound(t *testing.T) {
 			inBubble(t, name+"/"+how, func(t *testing.T) {
 				var log warnings
 				restarted := false
-				c := newCluster(t, 4, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
+				c := newUnjoinedCluster(t, 4, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
 					cfg.Peers = urls(3)
 					if restarted {
 						cfg.Name, cfg.Peers = successor.name, successor.peers
@@ -143,7 +145,7 @@ func TestSuccessorIsFound(t *testing.T) {
 func TestLongPartitionOfReplacedNodes(t *testing.T) {
 	inBubble(t, "no seed is left", func(t *testing.T) {
 		generation := 0
-		c := newCluster(t, 5, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 5, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.Name, cfg.Peers = fmt.Sprint(i, "-", generation), urls(4)
 			if generation > 0 {
 				cfg.Peers = urls(i ^ 1) // the other node of its side
@@ -172,7 +174,7 @@ func TestLongPartitionOfReplacedNodes(t *testing.T) {
 func TestHalvesThatStartedApart(t *testing.T) {
 	for _, kind := range []string{"Peers", "WithPeers"} {
 		inBubble(t, kind, func(t *testing.T) {
-			c := newCluster(t, 4, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
+			c := newUnjoinedCluster(t, 4, func(_ int, cfg *mpreg.Config) []mpreg.ServerOption {
 				if kind == "Peers" {
 					return nil
 				}

@@ -1,4 +1,4 @@
-package uploadtest_test
+package memorytest_test
 
 import (
 	"bufio"

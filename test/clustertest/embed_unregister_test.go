@@ -1,4 +1,4 @@
-package embedtest_test
+package clustertest_test
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 func TestUnregisterAndWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newCluster(t, 1, where()).Node(0).Server()
+		s := newEmbeddedCluster(t, 1, registerWhere()).Node(0).Server()
 		var ended atomic.Int64
 		work := func(d time.Duration) {
 			testkit.Pass(d)
@@ -56,6 +56,7 @@ func TestUnregisterAndWait(t *testing.T) {
 
 // TestNoCallStartsAfterUnregisterAndWait races with calls that have been routed, and have not started.
 func TestNoCallStartsAfterUnregisterAndWait(t *testing.T) {
+	testkit.Slow(t)
 	s := nodetest.Serve(t, mpreg.Config{})
 	ctx, stop := context.WithCancel(t.Context())
 	var calls sync.WaitGroup

@@ -1,4 +1,4 @@
-package membershiptest_test
+package clustertest_test
 
 import (
 	"flag"

@@ -1,4 +1,4 @@
-package membershiptest_test
+package clustertest_test
 
 import (
 	"bytes"
@@ -10,33 +10,23 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func inBubble(t *testing.T, name string, test func(*testing.T)) {
-	t.Helper()
-	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
-}
-
-// configure is an option that sets up each node, again at each restart. It calls f twice.
-func configure(f func(i int, cfg *mpreg.Config) []mpreg.ServerOption) []mpregtest.Option {
+// configureEach is an option that sets up each node, again at each restart. It calls f twice.
+func configureEach(f func(i int, cfg *mpreg.Config) []mpreg.ServerOption) []mpregtest.Option {
 	return []mpregtest.Option{
 		mpregtest.Config(func(i int, cfg *mpreg.Config) { f(i, cfg) }),
 		mpregtest.ServerOptions(func(i int) []mpreg.ServerOption { return f(i, new(mpreg.Config)) }),
 	}
 }
 
-// newCluster starts nodes that provide "work" at their names, without waiting for them to find each other.
-func newCluster(t *testing.T, n int, f func(i int, cfg *mpreg.Config) []mpreg.ServerOption) *mpregtest.Cluster {
+// newUnjoinedCluster starts nodes that provide "work" at their names, without waiting for them to find each other.
+func newUnjoinedCluster(t *testing.T, n int, f func(i int, cfg *mpreg.Config) []mpreg.ServerOption) *mpregtest.Cluster {
 	t.Helper()
 	work := func(ctx context.Context, d time.Duration) error {
 		select {
@@ -46,12 +36,12 @@ func newCluster(t *testing.T, n int, f func(i int, cfg *mpreg.Config) []mpreg.Se
 			return ctx.Err()
 		}
 	}
-	return mpregtest.NewCluster(t, n, append(configure(f), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
+	return mpregtest.NewCluster(t, n, append(configureEach(f), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
 		mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("work", work, s.Name()) }))...)
 }
 
-// call runs "work" on one node from another.
-func call(t *testing.T, from, to *mpregtest.Node, d time.Duration) error {
+// callWork runs "work" on one node from another.
+func callWork(t *testing.T, from, to *mpregtest.Node, d time.Duration) error {
 	_, err := from.Server().Client().With(mpreg.OnNode(to.Server().ID()), mpreg.Timeout(d+time.Minute)).Call(t.Context(), "work", d)
 	return err
 }
@@ -64,7 +54,7 @@ func wantCluster(t *testing.T, c *mpregtest.Cluster, nodes ...int) {
 		if got := c.Node(i).Server().Status().Members; got.Alive != len(nodes) {
 			t.Errorf("node %d has the members %+v, want %d alive", i, got, len(nodes))
 		}
-		if err := call(t, c.Node(i), c.Node(nodes[0]), 0); err != nil {
+		if err := callWork(t, c.Node(i), c.Node(nodes[0]), 0); err != nil {
 			t.Errorf("node %d: %v", i, err)
 		}
 	}
@@ -73,13 +63,13 @@ func wantCluster(t *testing.T, c *mpregtest.Cluster, nodes ...int) {
 // wantOutside checks that a node and node 0 cannot call each other.
 func wantOutside(t *testing.T, c *mpregtest.Cluster, i int) {
 	t.Helper()
-	if call(t, c.Node(i), c.Node(0), 0) == nil || call(t, c.Node(0), c.Node(i), 0) == nil {
+	if callWork(t, c.Node(i), c.Node(0), 0) == nil || callWork(t, c.Node(0), c.Node(i), 0) == nil {
 		t.Errorf("node %d is in the cluster", i)
 	}
 }
 
-// keepCalling has each node call the next and the previous one until stop is called. No call may fail.
-func keepCalling(t *testing.T, nodes []*mpregtest.Node, d time.Duration) (stop func()) {
+// keepCallingNeighbors has each node call the next and the previous one until stop is called. No call may fail.
+func keepCallingNeighbors(t *testing.T, nodes []*mpregtest.Node, d time.Duration) (stop func()) {
 	var callers sync.WaitGroup
 	var stopped atomic.Bool
 	for i, from := range nodes {
@@ -87,7 +77,7 @@ func keepCalling(t *testing.T, nodes []*mpregtest.Node, d time.Duration) (stop f
 			to := nodes[(i+step)%len(nodes)]
 			callers.Go(func() {
 				for !stopped.Load() {
-					if err := call(t, from, to, d); err != nil {
+					if err := callWork(t, from, to, d); err != nil {
 						t.Errorf("a call of %v from %s to %s: %v", d, from.Name(), to.Name(), err)
 						return
 					}

@@ -1,4 +1,4 @@
-package embedtest_test
+package clustertest_test
 
 import (
 	"bufio"
@@ -27,7 +27,7 @@ func TestLimitHoldsUnderOverload(t *testing.T) {
 	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
 		const limit, service = 100, 10 * time.Millisecond
-		c := newCluster(t, 20, func(_ int, s *mpreg.Server) error {
+		c := newEmbeddedCluster(t, 20, func(_ int, s *mpreg.Server) error {
 			var hits atomic.Int64
 			hit := func() bool {
 				testkit.Pass(service)
@@ -62,12 +62,12 @@ func TestLimitHoldsUnderOverload(t *testing.T) {
 func TestRollingRestartMovesKeysTwice(t *testing.T) {
 	testkit.Large(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 20, where(mpreg.Sharded()))
-		through := func(i int) [keys]string { return place(t, c.Node(i%20).Server().Client()) }
+		c := newEmbeddedCluster(t, 20, registerWhere(mpreg.Sharded()))
+		through := func(i int) [placedKeys]string { return placeKeys(t, c.Node(i%20).Server().Client()) }
 		home := through(0)
 		for i, node := range c.Nodes() {
 			away, successors := home, map[int]*mpreg.Server{}
-			for key := range keys {
+			for key := range placedKeys {
 				if home[key] == node.Name() {
 					away[key] = ownersOf(t, node.Server(), key, 2)[1].Name
 					successors[key] = c.Node(slices.IndexFunc(c.Nodes(), func(n *mpregtest.Node) bool { return n.Name() == away[key] })).Server()
@@ -107,9 +107,9 @@ func TestRollingRestartMovesKeysTwice(t *testing.T) {
 
 func TestOwnersPredictRouting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 4, where(mpreg.Sharded()))
-		var order [keys][]mpreg.Provider
-		for key := range keys {
+		c := newEmbeddedCluster(t, 4, registerWhere(mpreg.Sharded()))
+		var order [placedKeys][]mpreg.Provider
+		for key := range placedKeys {
 			for _, node := range c.Nodes() {
 				owners, err := node.Server().Owners(t.Context(), "where", strconv.Itoa(key), 9)
 				if err != nil || len(owners) != 4 || order[key] != nil && !slices.Equal(owners, order[key]) {
@@ -119,7 +119,7 @@ func TestOwnersPredictRouting(t *testing.T) {
 			}
 		}
 		check := func(without string) {
-			for key, got := range place(t, c.Node(0).Client()) {
+			for key, got := range placeKeys(t, c.Node(0).Client()) {
 				want := slices.DeleteFunc(slices.Clone(order[key]), func(p mpreg.Provider) bool { return p.Name == without })[0]
 				if got != want.Name {
 					t.Errorf("key %d ran on %s, want %s", key, got, want.Name)
@@ -137,11 +137,11 @@ func TestOwnersPredictRouting(t *testing.T) {
 
 func TestKeysSurviveCrashOfTheirOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5, where(mpreg.Sharded(), mpreg.Idempotent()))
+		c := newEmbeddedCluster(t, 5, registerWhere(mpreg.Sharded(), mpreg.Idempotent()))
 		client := c.Node(0).Server().Client()
-		before := place(t, client)
+		before := placeKeys(t, client)
 		c.Node(3).Kill()
-		for key, node := range place(t, client) {
+		for key, node := range placeKeys(t, client) {
 			if moved := node != before[key]; moved != (before[key] == c.Node(3).Name()) {
 				t.Errorf("key %d was on %s, and is on %s", key, before[key], node)
 			}
@@ -151,13 +151,13 @@ func TestKeysSurviveCrashOfTheirOwner(t *testing.T) {
 
 func TestPausedOwnerKeepsItsKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5, where(mpreg.Sharded()))
+		c := newEmbeddedCluster(t, 5, registerWhere(mpreg.Sharded()))
 		client := c.Node(0).Server().Client()
-		before := place(t, client)
+		before := placeKeys(t, client)
 		c.Node(3).Freeze()
 		time.AfterFunc(5*time.Second, c.Node(3).Thaw)
 		testkit.Pass(4500 * time.Millisecond) // it is suspect by now
-		if place(t, client) != before {
+		if placeKeys(t, client) != before {
 			t.Error("keys have moved")
 		}
 	})
@@ -167,12 +167,12 @@ func TestStartingAndDrainingNodesAgreeOnKeys(t *testing.T) {
 	for name, opts := range map[string][]mpreg.FuncOption{"hint": nil, "sharded": {mpreg.Sharded()}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t, 5, where(opts...))
+				c := newEmbeddedCluster(t, 5, registerWhere(opts...))
 				node, others := c.Node(4), c.Node(0).Server().Client()
-				before := place(t, others)
+				before := placeKeys(t, others)
 				node.Server().MustRegister("session", func(ctx context.Context) bool {
 					testkit.Pass(10 * time.Second)
-					return place(t, mpreg.FromContext(ctx)) == place(t, others)
+					return placeKeys(t, mpreg.FromContext(ctx)) == placeKeys(t, others)
 				})
 				agrees := testkit.Later(func() (bool, error) { return mpreg.Call[bool](t.Context(), node.Server().Client(), "session") })
 				synctest.Wait()
@@ -182,7 +182,7 @@ func TestStartingAndDrainingNodesAgreeOnKeys(t *testing.T) {
 				}
 				testkit.Pass(time.Second)
 				node.Restart()
-				if place(t, node.Server().Client()) != before {
+				if placeKeys(t, node.Server().Client()) != before {
 					t.Error("the starting node routes keys differently")
 				}
 			})
@@ -192,11 +192,11 @@ func TestStartingAndDrainingNodesAgreeOnKeys(t *testing.T) {
 
 func TestGraphsRespectOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 4, func(i int, s *mpreg.Server) error {
+		c := newEmbeddedCluster(t, 4, func(i int, s *mpreg.Server) error {
 			if i == 0 {
 				return nil
 			}
-			return errors.Join(where(mpreg.Sharded(), mpreg.MaxConcurrent(1))(i, s), s.Register("id", func(key int) int { return key }))
+			return errors.Join(registerWhere(mpreg.Sharded(), mpreg.MaxConcurrent(1))(i, s), s.Register("id", func(key int) int { return key }))
 		})
 		client := c.Node(0).Client()
 		want := owners(t, c.Node(0).Server())
@@ -223,9 +223,9 @@ func TestGraphsRespectOwners(t *testing.T) {
 
 func TestCallMustNameShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, func(i int, s *mpreg.Server) error {
+		c := newEmbeddedCluster(t, 3, func(i int, s *mpreg.Server) error {
 			put := mpreg.Func(func() int { return i }, mpreg.Sharded())
-			return errors.Join(where(mpreg.Sharded())(i, s), s.SetResources("zone=a"), s.Register("put", put, fmt.Sprint("shard=", i)))
+			return errors.Join(registerWhere(mpreg.Sharded())(i, s), s.SetResources("zone=a"), s.Register("put", put, fmt.Sprint("shard=", i)))
 		})
 		client := c.Node(0).Client()
 		for name, option := range map[string]mpreg.CallOption{
@@ -253,7 +253,7 @@ func TestCallMustNameShard(t *testing.T) {
 
 func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 4, func(i int, s *mpreg.Server) error { return s.Register("get", func() {}, fmt.Sprint("shard=", i)) })
+		c := newEmbeddedCluster(t, 4, func(i int, s *mpreg.Server) error { return s.Register("get", func() {}, fmt.Sprint("shard=", i)) })
 		c.Node(1).Server().Unregister("get")
 		_, err := c.Node(1).Server().Client().With(mpreg.At("shard=1")).Call(t.Context(), "get")
 		if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Details["lost"] != true {
@@ -272,8 +272,8 @@ func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
 }
 
 // owners returns the name of the owner of each key.
-func owners(t *testing.T, s *mpreg.Server) (names [keys]string) {
-	for key := range keys {
+func owners(t *testing.T, s *mpreg.Server) (names [placedKeys]string) {
+	for key := range placedKeys {
 		names[key] = ownersOf(t, s, key, 1)[0].Name
 	}
 	return names
@@ -290,7 +290,7 @@ func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
 	for name, outage := range map[string]time.Duration{"joins late": time.Second, "stays alone": time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := newCluster(t, 3, where(mpreg.Sharded()))
+				c := newEmbeddedCluster(t, 3, registerWhere(mpreg.Sharded()))
 				began := time.Now()
 				late := startOutside(t, c, mpreg.Config{}, func(ctx context.Context, network, addr string) (net.Conn, error) {
 					if time.Since(began) < outage {
@@ -301,9 +301,9 @@ func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
 				if got := late.Status().Symptoms; len(got) != 1 || !strings.Contains(got[0].Cause, "refused") {
 					t.Errorf("got the symptoms %+v, want the seed's error", got)
 				}
-				first := place(t, late.Client())
+				first := placeKeys(t, late.Client())
 				testkit.Pass(time.Minute)
-				if settled := place(t, late.Client()); first != settled {
+				if settled := placeKeys(t, late.Client()); first != settled {
 					t.Errorf("the first calls ran on %v, want %v", first, settled)
 				}
 			})
@@ -313,7 +313,7 @@ func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
 
 func TestRejectedNodeOwnsNoKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3, where(mpreg.Sharded()))
+		c := newEmbeddedCluster(t, 3, registerWhere(mpreg.Sharded()))
 		stranger := startOutside(t, c, mpreg.Config{ClusterID: "other"}, c.Dial)
 		for range 2 {
 			_, err := stranger.Client().With(mpreg.Key(1)).Call(t.Context(), "where")
@@ -348,7 +348,7 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 					}()
 					return near, nil
 				}
-				s := startOutside(t, newCluster(t, 1, where()), mpreg.Config{Peers: tt.peers}, dial)
+				s := startOutside(t, newEmbeddedCluster(t, 1, registerWhere()), mpreg.Config{Peers: tt.peers}, dial)
 				if _, err := s.Client().With(mpreg.Key(1)).Call(t.Context(), "where"); tt.owns {
 					testkit.Must(t, err)
 				} else {
@@ -371,7 +371,7 @@ func startOutside(t *testing.T, c *mpregtest.Cluster, cfg mpreg.Config, dial fun
 	cfg.Peers = append(cfg.Peers, c.Node(0).URL())
 	s, err := mpreg.NewServer(cfg, mpreg.WithMount("ws://outside:6747"), mpreg.WithDialer(dial), mpreg.WithLogger(testkit.Quiet))
 	testkit.Must(t, err)
-	testkit.Must(t, where(mpreg.Sharded())(0, s))
+	testkit.Must(t, registerWhere(mpreg.Sharded())(0, s))
 	stopped := testkit.Later(func() (any, error) { return nil, s.Serve(t.Context()) })
 	t.Cleanup(func() { testkit.Must(t, (<-stopped).Err) })
 	testkit.Pass(500 * time.Millisecond)

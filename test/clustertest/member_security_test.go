@@ -1,4 +1,4 @@
-package membershiptest_test
+package clustertest_test
 
 import (
 	"context"
@@ -162,6 +162,7 @@ var setups = []setup{
 // TestOutsiders replaces node 2 with a node that has no right to join. That one lists no peers and has the name of its
 // predecessor, so only its credentials tell it from a successor. In the control it has a member's.
 func TestOutsiders(t *testing.T) {
+	testkit.Slow(t)
 	for _, setup := range setups {
 		for _, address := range []string{"seed", "former"} {
 			for _, h := range append([]holder{member}, setup.outsiders...) {
@@ -175,7 +176,7 @@ func TestOutsiders(t *testing.T) {
 
 func testOutsider(t *testing.T, setup setup, isSeed bool, outsider holder) {
 	s, replaced := newSite(t), false
-	c := newCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+	c := newUnjoinedCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 		if replaced {
 			cfg.Peers = nil
 			return setup.apply(s, i, cfg, outsider)
@@ -259,11 +260,12 @@ func authenticatorRevocation(identity func() mpreg.Identity) func(*site) (func(i
 
 // TestRevocations expels node 2, whether or not the others can dial it, and whether or not it is their seed.
 func TestRevocations(t *testing.T) {
+	testkit.Slow(t)
 	for name, revocation := range revocations {
 		for _, kind := range []string{"seed", "reachable", "unreachable"} {
 			inBubble(t, name+"/"+kind, func(t *testing.T) {
 				apply, revoke := revocation(newSite(t))
-				c := newCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+				c := newUnjoinedCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 					cfg.Peers, cfg.Unreachable = []string{"ws://node-0", "ws://node-1"}, i == 2 && kind == "unreachable"
 					if kind == "seed" {
 						cfg.Peers = append(cfg.Peers, "ws://node-2")
@@ -272,7 +274,7 @@ func TestRevocations(t *testing.T) {
 				})
 				testkit.Pass(15 * time.Second)
 				wantCluster(t, c, 0, 1, 2)
-				stop := keepCalling(t, c.Nodes()[:2], time.Second)
+				stop := keepCallingNeighbors(t, c.Nodes()[:2], time.Second)
 				revoke()
 				testkit.Pass(75 * time.Second) // a recheck and DrainTimeout
 				stop()
@@ -290,7 +292,7 @@ func TestRevokedSeedOfUnreachableNode(t *testing.T) {
 			apply, revoke := revocations[name](newSite(t))
 			var configs [3]mpreg.Config
 			var options [3][]mpreg.ServerOption
-			c := newCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+			c := newUnjoinedCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 				if options[i] == nil { // only once, because that writes the files
 					configs[i] = mpreg.Config{Name: fmt.Sprint("node-", i), Peers: urls(2), Unreachable: i == 0}
 					options[i] = apply(i, &configs[i])
@@ -320,7 +322,7 @@ func TestTokenStaysWithinTLS(t *testing.T) {
 			}
 			return mpreg.Identity{Node: true}, nil
 		}
-		c := newCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 3, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.Peers = urls(0)
 			s.useTLS(i, cfg, s.clientCA)
 			if i == 2 {
@@ -373,12 +375,12 @@ func TestOneSidedSetups(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			d := newDirectory(t)
-			c := newCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+			c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 				cfg.Peers = []string{"ws://node-0"}
 				return apply(d, i, cfg)
 			})
 			testkit.Pass(5 * time.Second)
-			stop := keepCalling(t, c.Nodes(), time.Second)
+			stop := keepCallingNeighbors(t, c.Nodes(), time.Second)
 			testkit.Pass(2 * time.Minute)
 			stop()
 			wantCluster(t, c, 0, 1)
@@ -390,7 +392,7 @@ func TestOneSidedSetups(t *testing.T) {
 func TestUnreachableNodeRejectsOpenSeed(t *testing.T) {
 	inBubble(t, "token file", func(t *testing.T) {
 		d := newDirectory(t)
-		c := newCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			if i == 1 {
 				cfg.TokenFile, cfg.Unreachable = d.write("token", "member"), true
 			}
@@ -410,7 +412,7 @@ func TestAddAuthentication(t *testing.T) {
 	inBubble(t, "token file", func(t *testing.T) {
 		d := newDirectory(t)
 		file, secured := d.write("token", "member", "anonymous"), 0
-		c := newCluster(t, 4, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+		c := newUnjoinedCluster(t, 4, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
 			cfg.Unreachable = i == 0
 			if i < secured {
 				cfg.TokenFile = file
@@ -420,7 +422,7 @@ func TestAddAuthentication(t *testing.T) {
 		c.WaitConverged()
 		for i := range 3 {
 			others := []*mpregtest.Node{c.Node((i + 1) % 4), c.Node((i + 2) % 4), c.Node((i + 3) % 4)}
-			stop := keepCalling(t, others, 100*time.Millisecond)
+			stop := keepCallingNeighbors(t, others, 100*time.Millisecond)
 			secured++
 			testkit.Must(t, c.Node(i).Stop())
 			c.Node(i).Restart()
@@ -428,7 +430,7 @@ func TestAddAuthentication(t *testing.T) {
 			stop()
 			wantCluster(t, c, i, (i+1)%4, (i+2)%4, (i+3)%4)
 		}
-		stop := keepCalling(t, c.Nodes()[:3], 100*time.Millisecond)
+		stop := keepCallingNeighbors(t, c.Nodes()[:3], 100*time.Millisecond)
 		d.write("token", "member")
 		testkit.Pass(75 * time.Second)
 		stop()

@@ -1,4 +1,4 @@
-package steeringtest_test
+package clustertest_test
 
 import (
 	"context"
@@ -56,12 +56,12 @@ func unjoined(n int) mpregtest.Option {
 }
 
 func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
-	faults := map[string]func(*testing.T) *client{
-		"alone":    func(t *testing.T) *client { return partitionedFor(t, toNotice, 5, 0) },
-		"minority": func(t *testing.T) *client { return partitionedFor(t, toNotice, 5, 0, 1) },
-		"half":     func(t *testing.T) *client { return partitionedFor(t, toNotice, 4, 0, 1) },
-		"not joined": func(t *testing.T) *client {
-			c := newCluster(t, 5, unjoined(2), mpregtest.NoWait())
+	faults := map[string]func(*testing.T) *trackedClient{
+		"alone":    func(t *testing.T) *trackedClient { return partitionedFor(t, toNotice, 5, 0) },
+		"minority": func(t *testing.T) *trackedClient { return partitionedFor(t, toNotice, 5, 0, 1) },
+		"half":     func(t *testing.T) *trackedClient { return partitionedFor(t, toNotice, 4, 0, 1) },
+		"not joined": func(t *testing.T) *trackedClient {
+			c := newSteeringCluster(t, 5, unjoined(2), mpregtest.NoWait())
 			testkit.Pass(toNotice)
 			return c.client(c.urls(0, 1, 2))
 		},
@@ -83,8 +83,8 @@ func TestFirstCallLeavesNodeThatIsCutOff(t *testing.T) {
 }
 
 // partitionedFor returns a client whose node is in a group that has been cut off from the rest of n nodes for d.
-func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *client {
-	c := newCluster(t, n)
+func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *trackedClient {
+	c := newSteeringCluster(t, n)
 	cl := c.client(c.urls(append(group, 2, 3)...))
 	cl.mustCall("remote", 0)
 	c.Partition(group)
@@ -108,7 +108,7 @@ func TestLongPartition(t *testing.T) {
 // TestIsolatedAfterCrash has healthy nodes that have lost half of the cluster too.
 func TestIsolatedAfterCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 5)
+		c := newSteeringCluster(t, 5)
 		cl := c.client(c.urls(0, 1, 2, 3, 4))
 		cl.mustCall("work", 0)
 		c.Node(3).Kill()
@@ -124,7 +124,7 @@ func TestIsolatedAfterCrash(t *testing.T) {
 func TestSurvivorsKeepServing(t *testing.T) {
 	for _, survivors := range []int{1, 2} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, 6)
+			c := newSteeringCluster(t, 6)
 			cl := c.client(c.urls(0, 1, 2, 3, 4, 5), mpreg.Timeout(100*time.Millisecond))
 			cl.mustCall("work", 0)
 			for _, n := range c.Nodes()[survivors:] {
@@ -148,7 +148,7 @@ func TestSurvivorsKeepServing(t *testing.T) {
 // TestOutageDoesNotMoveClient has a function that no node can run any more.
 func TestOutageDoesNotMoveClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := newSteeringCluster(t, 3)
 		cl := c.client(c.urls(0, 1))
 		cl.mustCall("remote", 0)
 		c.Node(2).Kill()
@@ -166,7 +166,7 @@ func TestOutageDoesNotMoveClient(t *testing.T) {
 func TestNestedFailureMovesClient(t *testing.T) {
 	for name, urls := range map[string][]int{"list": {0, 2, 3}, "referrals": {0}} {
 		inBubble(t, name, func(t *testing.T) {
-			c := newCluster(t, 4)
+			c := newSteeringCluster(t, 4)
 			cl := c.client(c.urls(urls...))
 			cl.mustCall("nested", "remote")
 			c.Partition([]int{0})
@@ -183,7 +183,7 @@ func TestNestedFailureMovesClient(t *testing.T) {
 func TestStreamFinishesOnNodeThatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const items = 60
-		c := newCluster(t, 4)
+		c := newSteeringCluster(t, 4)
 		cl := c.client(c.urls(0, 2), mpreg.Timeout(time.Hour))
 		got := 0
 		for _, err := range mpreg.Stream[int](t.Context(), cl.With(mpreg.OnNode("node-0")), "ticks", items) {
@@ -203,7 +203,7 @@ func TestStreamFinishesOnNodeThatIsLeft(t *testing.T) {
 
 func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 	inBubble(t, "mistyped name", func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := newSteeringCluster(t, 3)
 		cl := c.client(c.urls(0, 1, 2))
 		for range 100 {
 			cl.wantCode("remtoe", mpreg.NotFound)
@@ -224,7 +224,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		}
 	})
 	inBubble(t, "one URL", func(t *testing.T) {
-		c := newCluster(t, 3, unjoined(1), mpregtest.NoWait())
+		c := newSteeringCluster(t, 3, unjoined(1), mpregtest.NoWait())
 		cl := c.client(c.urls(0))
 		for range 100 {
 			cl.wantCode("remote", mpreg.NotFound)
@@ -239,9 +239,9 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 // TestAllNodesCutOff mixes calls that work anywhere with calls that work nowhere. The latter get the node's real error, and
 // do not keep the client moving.
 func TestAllNodesCutOff(t *testing.T) {
-	for _, urls := range []string{"ws://node-0,ws://node-1,ws://node-2", balancer} {
+	for _, urls := range []string{"ws://node-0,ws://node-1,ws://node-2", balancerURL} {
 		inBubble(t, urls, func(t *testing.T) {
-			c := newCluster(t, 3, unjoined(3), mpregtest.NoWait())
+			c := newSteeringCluster(t, 3, unjoined(3), mpregtest.NoWait())
 			testkit.Pass(toNotice)
 			cl := c.client(urls)
 			var nodes []int
@@ -259,7 +259,7 @@ func TestAllNodesCutOff(t *testing.T) {
 }
 
 // pause freezes the first node repeatedly, too briefly for anyone to give up on it.
-func (c *cluster) pause(times int) {
+func (c *steeringCluster) pause(times int) {
 	for range times {
 		c.Node(0).Freeze()
 		testkit.Pass(2 * time.Second)
@@ -269,9 +269,10 @@ func (c *cluster) pause(times int) {
 }
 
 func TestClientLeavesNodeThatKeepsPausing(t *testing.T) {
+	testkit.Slow(t)
 	for _, size := range []int{3, 20} {
 		synctest.Test(t, func(t *testing.T) {
-			c := newCluster(t, size)
+			c := newSteeringCluster(t, size)
 			cl, bystander := c.client(c.urls(0, 1, 2)), c.client(c.urls(1, 2))
 			cl.mustCall("work", 0)
 			bystander.mustCall("work", 0)

@@ -1,4 +1,4 @@
-package steeringtest_test
+package clustertest_test
 
 import (
 	"context"
@@ -12,10 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -23,22 +20,15 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func inBubble(t *testing.T, name string, test func(*testing.T)) {
-	t.Helper()
-	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
-}
-
-// A cluster's nodes provide "work", "ticks" and "nested", and all but the first two provide "remote".
-type cluster struct {
+// A steeringCluster's nodes provide "work", "ticks" and "nested", and all but the first two provide "remote".
+type steeringCluster struct {
 	*mpregtest.Cluster
 	t    *testing.T
 	runs atomic.Int64 // of "work"
 }
 
-func newCluster(t *testing.T, n int, opts ...mpregtest.Option) *cluster {
-	c := &cluster{t: t}
+func newSteeringCluster(t *testing.T, n int, opts ...mpregtest.Option) *steeringCluster {
+	c := &steeringCluster{t: t}
 	defaults := []mpregtest.Option{
 		mpregtest.Latency(time.Millisecond), mpregtest.Seeds(min(n, 3)), mpregtest.Setup(c.register),
 		mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)} }),
@@ -47,7 +37,7 @@ func newCluster(t *testing.T, n int, opts ...mpregtest.Option) *cluster {
 	return c
 }
 
-func (c *cluster) register(i int, s *mpreg.Server) error {
+func (c *steeringCluster) register(i int, s *mpreg.Server) error {
 	s.MustRegister("work", func(d time.Duration) int {
 		c.runs.Add(1)
 		testkit.Pass(d)
@@ -70,7 +60,7 @@ func (c *cluster) register(i int, s *mpreg.Server) error {
 	return nil
 }
 
-func (c *cluster) urls(nodes ...int) string {
+func (c *steeringCluster) urls(nodes ...int) string {
 	var list []string
 	for _, i := range nodes {
 		list = append(list, c.Node(i).URL())
@@ -78,13 +68,13 @@ func (c *cluster) urls(nodes ...int) string {
 	return strings.Join(list, ",")
 }
 
-func (c *cluster) address(i int) string {
+func (c *steeringCluster) address(i int) string {
 	u, err := url.Parse(c.Node(i).URL())
 	testkit.Must(c.t, err)
 	return u.Host + ":80"
 }
 
-func (c *cluster) restart(nodes ...int) {
+func (c *steeringCluster) restart(nodes ...int) {
 	for _, i := range nodes {
 		_ = c.Node(i).Stop()
 		c.Node(i).Restart()
@@ -92,13 +82,13 @@ func (c *cluster) restart(nodes ...int) {
 	}
 }
 
-// balancer is the URL of a load balancer that chooses a running node at random.
-const balancer = "ws://balancer:80"
+// balancerURL is the URL of a load balancer that chooses a running node at random.
+const balancerURL = "ws://balancer:80"
 
-// A client records its connections.
-type client struct {
+// A trackedClient records its connections.
+type trackedClient struct {
 	*mpreg.Client
-	cluster *cluster
+	cluster *steeringCluster
 	reaches func(node int) bool // nil allows all
 
 	mu    sync.Mutex
@@ -108,7 +98,7 @@ type client struct {
 
 type trackedConn struct {
 	net.Conn
-	client *client
+	client *trackedClient
 }
 
 func (c *trackedConn) Close() error {
@@ -118,21 +108,21 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (c *cluster) client(urls string, opts ...mpreg.ClientOption) *client {
-	cl := &client{cluster: c, open: make(map[*trackedConn]int)}
+func (c *steeringCluster) client(urls string, opts ...mpreg.ClientOption) *trackedClient {
+	cl := &trackedClient{cluster: c, open: make(map[*trackedConn]int)}
 	defaults := []mpreg.ClientOption{mpreg.WithLogger(testkit.Quiet), mpreg.WithDialer(cl.dial), mpreg.Timeout(5 * time.Second)}
 	cl.Client = mpreg.NewClient(urls, append(defaults, opts...)...)
 	c.t.Cleanup(func() { _ = cl.Close() })
 	return cl
 }
 
-func (cl *client) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (cl *trackedClient) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	c := cl.cluster
 	cl.mu.Lock()
 	cl.dials++
 	cl.mu.Unlock()
 	for _, i := range rand.Perm(len(c.Nodes())) {
-		if "ws://"+address != balancer && address != c.address(i) || cl.reaches != nil && !cl.reaches(i) {
+		if "ws://"+address != balancerURL && address != c.address(i) || cl.reaches != nil && !cl.reaches(i) {
 			continue
 		}
 		if conn, err := c.Dial(ctx, network, c.address(i)); err == nil {
@@ -146,14 +136,14 @@ func (cl *client) dial(ctx context.Context, network, address string) (net.Conn, 
 	return nil, errors.New("connection refused")
 }
 
-func (cl *client) dialCount() int {
+func (cl *trackedClient) dialCount() int {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
 	return cl.dials
 }
 
 // node returns the index of the client's node. It must have exactly one connection, once those that are closing are gone.
-func (cl *client) node() (index int) {
+func (cl *trackedClient) node() (index int) {
 	t := cl.cluster.t
 	t.Helper()
 	testkit.Eventually(t, "the client has one connection", func() bool {
@@ -167,17 +157,17 @@ func (cl *client) node() (index int) {
 	return index
 }
 
-func (cl *client) call(function string, arg any) error {
+func (cl *trackedClient) call(function string, arg any) error {
 	_, err := cl.Call(cl.cluster.t.Context(), function, arg)
 	return err
 }
 
-func (cl *client) mustCall(function string, arg any) {
+func (cl *trackedClient) mustCall(function string, arg any) {
 	cl.cluster.t.Helper()
 	testkit.Must(cl.cluster.t, cl.call(function, arg))
 }
 
-func (cl *client) wantCode(function string, want mpreg.Code) {
+func (cl *trackedClient) wantCode(function string, want mpreg.Code) {
 	t := cl.cluster.t
 	t.Helper()
 	if e := nodetest.AsError(t, cl.call(function, 0)); e.Code != want {
@@ -186,7 +176,7 @@ func (cl *client) wantCode(function string, want mpreg.Code) {
 }
 
 // keepCalling makes calls of "work" that overlap every move, until stop is called. Each must succeed, and run once.
-func (c *cluster) keepCalling(clients []*client) (stop func()) {
+func (c *steeringCluster) keepCalling(clients []*trackedClient) (stop func()) {
 	const duration = 4 * time.Second
 	var callers sync.WaitGroup
 	var stopped atomic.Bool
@@ -214,7 +204,7 @@ func (c *cluster) keepCalling(clients []*client) (stop func()) {
 }
 
 // counts returns the number of clients on each node.
-func (c *cluster) counts(clients []*client) []int {
+func (c *steeringCluster) counts(clients []*trackedClient) []int {
 	counts := make([]int, len(c.Nodes()))
 	for _, cl := range clients {
 		counts[cl.node()]++
@@ -222,7 +212,7 @@ func (c *cluster) counts(clients []*client) []int {
 	return counts
 }
 
-func dialsOf(clients []*client) (sum int) {
+func dialsOf(clients []*trackedClient) (sum int) {
 	for _, cl := range clients {
 		sum += cl.dialCount()
 	}

@@ -1,4 +1,4 @@
-package steeringtest_test
+package clustertest_test
 
 import (
 	"context"
@@ -20,17 +20,17 @@ const toSpread = 3 * time.Minute
 func TestClientsSpreadAfterScaling(t *testing.T) {
 	testkit.SkipIfShort(t, "many clients")
 	const nodes, clients = 9, 90
-	for name, connect := range map[string]func(*cluster) *client{
-		"list":     func(c *cluster) *client { return c.client(c.urls(rand.Perm(nodes)...)) },
-		"balancer": func(c *cluster) *client { return c.client(balancer) },
-		"callback": func(c *cluster) *client {
+	for name, connect := range map[string]func(*steeringCluster) *trackedClient{
+		"list":     func(c *steeringCluster) *trackedClient { return c.client(c.urls(rand.Perm(nodes)...)) },
+		"balancer": func(c *steeringCluster) *trackedClient { return c.client(balancerURL) },
+		"callback": func(c *steeringCluster) *trackedClient {
 			urls := strings.Split(c.urls(rand.Perm(nodes)...), ",")
 			return c.client("", mpreg.WithPeers(func(context.Context) ([]string, error) { return urls, nil }))
 		},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			c := newCluster(t, nodes)
-			var all []*client
+			c := newSteeringCluster(t, nodes)
+			var all []*trackedClient
 			for range clients {
 				all = append(all, connect(c))
 			}
@@ -64,9 +64,9 @@ func TestClientsSpreadAfterScaling(t *testing.T) {
 func TestClientsThatHaveMovedDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const clients = 30
-		c := newCluster(t, 2)
+		c := newSteeringCluster(t, 2)
 		_ = c.Node(1).Stop()
-		var all []*client
+		var all []*trackedClient
 		var calls sync.WaitGroup
 		for range clients {
 			cl := c.client(c.urls(0, 1), mpreg.Timeout(time.Hour))
@@ -87,9 +87,10 @@ func TestClientsThatHaveMovedDoNotCount(t *testing.T) {
 }
 
 func TestClientIsNotDisturbedNeedlessly(t *testing.T) {
+	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		var direct, fenced []*client
+		c := newSteeringCluster(t, 3)
+		var direct, fenced []*trackedClient
 		for range 10 {
 			direct = append(direct, c.client(c.urls(0)))
 			cl := c.client(c.urls(0, 1, 2), mpreg.Prefer("zone=none"))
@@ -108,9 +109,9 @@ func TestClientIsNotDisturbedNeedlessly(t *testing.T) {
 
 func TestClientReturnsFromReferral(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 3)
+		c := newSteeringCluster(t, 3)
 		cl := c.client(c.urls(0))
-		stop := c.keepCalling([]*client{cl})
+		stop := c.keepCalling([]*trackedClient{cl})
 		defer stop()
 		_ = c.Node(0).Stop()
 		testkit.Pass(time.Minute)
