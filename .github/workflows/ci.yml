@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [static, short, 32bit, long, race, modules]
+        stage: [static, short, long, grpc, race]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -57,7 +57,7 @@ jobs:
     needs: ci
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
         with:
@@ -65,8 +65,12 @@ jobs:
           fetch-depth: 0 # the version is that of the last tag
       - uses: actions/setup-go@v6
         with:
-          go-version: stable # a program carries the standard library, and so its last fixes
+          go-version: "1.27" # the newest version that .ci/run tests
+          check-latest: true # a program carries the standard library, and so its last fixes
       - run: .ci/dist dist
+      # The archives of a release are uploaded only if the slower stages pass too.
+      - if: github.ref_type == 'tag'
+        run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run all
       - uses: actions/upload-artifact@v4
         with:
           name: mpreg

@@ -29,7 +29,11 @@ jobs:
           name: fuzz-inputs
           path: "**/testdata/fuzz"
 
-  stress:
+  run:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [all, stress]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -40,4 +44,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run stress
+      - run: sudo env "PATH=$PATH" "HOME=$HOME" .ci/run "$STAGE"
+        env:
+          STAGE: ${{ matrix.stage }}

@@ -28,13 +28,6 @@ func TestStubsConform(t *testing.T) {
 	files := struct{ Replace map[string]string }{map[string]string{
 		testkit.Root("test", "conformance", "stubs_test.go"): filepath.Join("testdata", "stubs_test.go"),
 	}}
-	for flag := range strings.FieldsSeq(os.Getenv("GOFLAGS")) { // only one overlay applies
-		if name, ok := strings.CutPrefix(flag, "-overlay="); ok {
-			inherited, err := os.ReadFile(name)
-			testkit.Must(t, err)
-			testkit.Must(t, json.Unmarshal(inherited, &files))
-		}
-	}
 	replacements, err := json.Marshal(files)
 	testkit.Must(t, err)
 	overlay := filepath.Join(t.TempDir(), "overlay.json")
