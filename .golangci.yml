@@ -94,6 +94,7 @@ linters:
             - github.com/mpreg/mpreg/internal/cborhead
             - github.com/mpreg/mpreg/internal/hook/protohook
             - github.com/mpreg/mpreg/internal/jsontext
+            - github.com/mpreg/mpreg/internal/marshaler
             - github.com/mpreg/mpreg/internal/nearest
             - github.com/mpreg/mpreg/internal/poison
             - github.com/mpreg/mpreg/internal/typemap

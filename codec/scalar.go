@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/marshaler"
 	"github.com/mpreg/mpreg/internal/nearest"
 )
 
@@ -36,7 +37,9 @@ func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
 		v.SetString(it.text(d.data))
 		return true
 	case formSlice, formArray:
-		return (t.bytes || t.raw && it.kind == itemBytes) && d.setBytes(it, v)
+		// Elements that are written by a method never become base64, so text is then a caller's mistake.
+		mayBeBytes := t.raw && (it.kind == itemBytes || t.elem.own.Encode == marshaler.None)
+		return (t.bytes || mayBeBytes) && d.setBytes(it, v)
 	}
 	return d.special(t, it, v)
 }

@@ -4,6 +4,7 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/marshaler"
 )
 
 // addMessage completes s and reports true if it is a protobuf type that is not encoded like other types.
@@ -38,7 +39,7 @@ func (b *sourceBuilder) addMessageFields(s *source) {
 		finite := !b.inCBOR
 		s.form = formCustom
 		s.replace = func(v reflect.Value) (any, error) {
-			return protohook.Installed().Encode(pointerTo(v).Interface(), finite)
+			return protohook.Installed().Encode(marshaler.PointerTo(v).Interface(), finite)
 		}
 		return
 	}

@@ -2,7 +2,6 @@ package gofunc
 
 import (
 	"bytes"
-	"encoding"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -10,11 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/fxamacker/cbor/v2"
-
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/cborhead"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/marshaler"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -53,7 +51,7 @@ func (l *lossError) Error() string {
 		what = fmt.Sprintf("value at %s (%s)", strings.TrimPrefix(l.path, "."), l.typ)
 		hint = `export its fields, implement MarshalJSON, or omit it with the tag json:"-"`
 	}
-	if reflect.PointerTo(l.typ).Implements(reflect.TypeFor[encoding.BinaryMarshaler]()) {
+	if marshaler.Of(l.typ).MarshalsBinary {
 		hint = "send the result of its MarshalBinary method instead"
 	}
 	return fmt.Sprintf("%s has no encodable fields and would arrive empty; %s", what, hint)
@@ -114,8 +112,8 @@ func (s *lossSearch) mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if t.Kind() == reflect.Interface {
 		return true
 	}
-	if marshalsItself(t, toEncode) || t.Implements(errorType) ||
-		s.inCBOR && reflect.PointerTo(t).Implements(reflect.TypeFor[cbor.Marshaler]()) {
+	usesCBORMethod := s.inCBOR && marshaler.Of(t).EncodeCBOR == marshaler.CBOR
+	if usesCBORMethod || marshalsItself(t, toEncode) || t.Implements(errorType) {
 		return false
 	}
 	switch t.Kind() {

@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/marshaler"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // fallBackToJSON encodes x as JSON if another codec failed with err because it would round a
-// number, such as a price. That works because each value names its codec. Otherwise it returns err.
+// number, such as a price, or drop a field. That works because each value names its codec. Otherwise it
+// returns err.
 func fallBackToJSON(x any, err error) (codec.Value, error) {
-	if !errors.Is(err, codec.ErrInexact) {
+	if !errors.Is(err, codec.ErrInexact) && !errors.Is(err, marshaler.ErrNeedsJSON) {
 		return codec.Value{}, err
 	}
 	v, jsonErr := codec.Encode(codec.JSON{}, x)

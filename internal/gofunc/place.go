@@ -1,7 +1,6 @@
 package gofunc
 
 import (
-	"encoding"
 	"fmt"
 	"reflect"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/marshaler"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -116,9 +116,12 @@ func partOf(v reflect.Value, key string) reflect.Value {
 
 // keyText returns a map key as a step of a path.
 func keyText(key reflect.Value) string {
-	if m, ok := reflect.TypeAssert[encoding.TextMarshaler](key); ok && key.Kind() != reflect.String {
-		text, _ := m.MarshalText() // the map has been encoded
-		return string(text)
+	if key.Kind() == reflect.Interface && !key.IsNil() {
+		key = key.Elem()
+	}
+	if marshaler.Of(key.Type()).EncodeKey == marshaler.Text {
+		text, _ := marshaler.MarshalText(key) // the map has been encoded
+		return text
 	}
 	switch {
 	case key.Kind() == reflect.String:

@@ -90,6 +90,12 @@ type (
 	unrelated struct {
 		Z int `json:",omitempty"`
 	}
+	sparse struct {
+		A, B int `json:",omitempty"`
+	}
+	sparseOne struct {
+		A int `json:",omitempty"`
+	}
 	quoted struct {
 		A int `json:",string"`
 	}
@@ -111,6 +117,11 @@ func (*marshaler) UnmarshalJSON([]byte) error  { return nil }
 func (*decoder) UnmarshalJSON([]byte) error    { return nil }
 
 var changes = []change{
+	// A whole value must have a field that its receiver knows. An inner one need not.
+	argument[sparse, one]("a", "a.B"), argument[[]sparse, []one]("", "a[].B"), argument[sparse, two]("", ""),
+	argument[struct{ A, B *int }, one]("", "a.B"),
+	result[one, sparse]("r", "r.A"), result[[]one, []sparse]("", "r[].A"), result[sparseOne, sparse]("", ""),
+
 	argument[int, float64]("", ""), argument[float64, int]("a", "a"),
 	result[float64, int]("", ""), result[int, float64]("r", "r"),
 	argument[int16, int32]("", ""), argument[int64, int16]("a", "a"), argument[int, uint]("a", "a"),

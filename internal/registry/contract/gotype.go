@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"encoding"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/marshaler"
 )
 
 // FromType returns the contract of callers that use a stub of type t, a func(context.Context, A...)
@@ -66,12 +66,8 @@ type values struct {
 }
 
 var (
-	errorType       = reflect.TypeFor[error]()
-	readerType      = reflect.TypeFor[io.Reader]()
-	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
-	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
-	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
-	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+	errorType  = reflect.TypeFor[error]()
+	readerType = reflect.TypeFor[io.Reader]()
 )
 
 func valuesOf(stub reflect.Type) values {
@@ -114,7 +110,7 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	switch outer, p := a.enclosing[t], reflect.PointerTo(t); {
+	switch outer, own := a.enclosing[t], marshaler.Of(t); {
 	case outer != nil && s.opaque(): // makes the schema cyclic; a comparison ends with the provider's, which is finite
 		*s = *outer
 		if s.Type = slices.DeleteFunc(slices.Clone(s.Type), func(kind string) bool { return kind == "null" }); nilable {
@@ -122,9 +118,9 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 		}
 	case s.opaque():
 		s.isInterface = t.Kind() == reflect.Interface
-	case a.received && p.Implements(jsonUnmarshaler) && !p.Implements(jsonMarshaler):
+	case a.received && own.Decode.IsJSON() && !own.Encode.IsJSON():
 		*s = schema{}
-	case a.received && p.Implements(textUnmarshaler) && !p.Implements(textMarshaler):
+	case a.received && own.Decode == marshaler.Text && own.Encode != marshaler.Text:
 		*s = schema{Type: typeNames{"null", "string"}}
 	case outer == nil:
 		a.enclosing[t] = s
@@ -140,11 +136,11 @@ func (a *annotator) annotateParts(s *schema, t reflect.Type) {
 	case reflect.Map:
 		a.annotate(s.Additional, t.Elem())
 	case reflect.Struct:
-		fields := codec.Fields(t)
-		s.Required = slices.DeleteFunc(s.Required, func(key string) bool {
-			return slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Key == key && f.Type.Kind() == reflect.Pointer })
-		})
-		for _, f := range fields {
+		for _, f := range codec.Fields(t) {
+			if i := slices.Index(s.Required, f.Key); i >= 0 && f.Type.Kind() == reflect.Pointer {
+				s.Required = slices.Delete(s.Required, i, i+1)
+				s.pointerFields = append(s.pointerFields, f.Key)
+			}
 			a.annotate(s.Properties[f.Key], f.Type)
 		}
 	}
