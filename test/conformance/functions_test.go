@@ -67,6 +67,7 @@ func functions(h goHost, p *probes) map[string]function {
 		"repeat":   {fn: s.repeat},
 		"join":     {fn: s.join},
 		"greet":    {fn: s.greet},
+		"numbers":  {fn: s.numbers},
 
 		"shard":    {fn: s.shard, locs: shards},
 		"last-loc": {fn: s.lastLoc, locs: shards},

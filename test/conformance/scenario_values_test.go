@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -129,4 +130,33 @@ func keptContext(c *cell) {
 	client := goCaller{mpreg.FromContext(kept.ctx), codec.JSON{}}
 	c.wantError(client.send(kept.ctx, call("add", 1, 2)), mpreg.Canceled, no)
 	c.wantResult(client.send(c.ctx, call("add", 1, 2)), 3)
+}
+
+// A deployment has parts that decode themselves, and declares only one of the fields of its status.
+type deployment struct {
+	Pods   map[podState]int `json:"pods"`
+	Port   port             `json:"port"`
+	Status struct {
+		Ready int `json:"ready"`
+	} `json:"status"`
+}
+
+type podState int
+
+func (s *podState) UnmarshalJSON(data []byte) error {
+	*s = map[string]podState{`"pending"`: 1, `"running"`: 2}[string(data)]
+	return nil
+}
+
+type port int
+
+func (p *port) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, (*int)(p)) }
+
+func (service) numbers(_ context.Context, d deployment) ([]int, error) {
+	return []int{d.Pods[1], d.Pods[2], int(d.Port), d.Status.Ready}, nil
+}
+
+func ownMethods(c *cell) {
+	sent := json.RawMessage(`{"pods": {"1": 10, "2": 20}, "port": 8080.0, "status": {"wanted": 3}}`)
+	c.wantResult(c.do(call("numbers", sent)), []int{10, 20, 8080, 0})
 }

@@ -64,6 +64,7 @@ var scenarios = []scenario{
 
 	{"values/round-trip", roundTrip, "Large integers, Unicode, null and nested values arrive unchanged."},
 	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
+	{"values/own-types", ownMethods, "Enum keys, whole floats and inner objects without a known field fit the function's types."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
 	{"values/binary-arguments", binaryArguments, "The caller's own types for bytes and arrays fit the function's."},
 	{"values/binary-results", binaryResults, "Bytes and arrays return with their types."},
@@ -191,6 +192,10 @@ var exclusions = []exclusion{
 	{
 		[]string{"values/named"},
 		[]string{worker, javascriptWorker}, "The worker's parameters have no names.",
+	},
+	{
+		[]string{"values/own-types"},
+		[]string{worker, javascriptWorker}, "The worker does not convert arguments.",
 	},
 	{
 		[]string{"values/protobuf"},

@@ -21,6 +21,18 @@ SHARDS = ("shard=a", "shard=b", "shard=c")
 run_ids = itertools.count(1)
 
 
+@dataclasses.dataclass
+class Status:
+    ready: int = 0
+
+
+@dataclasses.dataclass
+class Deployment:
+    pods: dict[int, int]
+    port: int
+    status: Status
+
+
 class Run:
     """Reports one execution of a function to its probe."""
 
@@ -45,6 +57,9 @@ def pure_functions():
     def halve(values: Floats) -> Floats:
         return values / 2
 
+    def numbers(d: Deployment) -> list[int]:
+        return [d.pods[1], d.pods[2], int(d.port), d.status.ready]
+
     def repeat(text: str, n: int) -> str:
         if n < 0:
             raise ValueError("negative count")
@@ -64,7 +79,7 @@ def pure_functions():
     async def nested(fun, key):
         return await mpreg.cluster().call(fun, key)
 
-    yield from map(mpreg.function, [add, identity, reverse, halve, repeat, join, greet, count, nested])
+    yield from map(mpreg.function, [add, identity, reverse, halve, numbers, repeat, join, greet, count, nested])
     yield mpreg.function(*SHARDS, name="shard")(lambda: mpreg.shard() or "")
     yield mpreg.function(*SHARDS, name="last-loc")(lambda: mpreg.shard() or mpreg.locs()[-1])
 
