@@ -78,7 +78,7 @@ type searchPlan struct {
 }
 
 type typeInCodec struct {
-	reflect.Type
+	typ    reflect.Type // not embedded, because its MethodByName would keep the linker from removing unused methods
 	inCBOR bool
 }
 
