@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [static, short, long, grpc, race]
+        stage: [static, short, suites, grpc, race]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:

@@ -39,7 +39,7 @@ func parse(label string, text []byte, dst any) error {
 	return json.Unmarshal(content, dst)
 }
 
-func parseJSON(label string, data []byte, dst any) error {
+func parseJSON(label string, data []byte, dst any) error { //nolint:unparam // the other label needs Go 1.27
 	var text string
 	if err := json.Unmarshal(data, &text); err != nil {
 		return err
