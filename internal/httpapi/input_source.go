@@ -203,6 +203,20 @@ func (s *bodySource) beginResponse() {
 	s.closeConnectionIfUnread()
 }
 
+// blocksResponse reports whether a read that beginResponse could not interrupt still blocks the response header
+// after lingerTime. s may be nil.
+func (s *bodySource) blocksResponse() bool {
+	if s == nil || s.gate != nil || !readBlocksHeader(s.r) {
+		return false
+	}
+	select {
+	case <-s.ended:
+		return false
+	case <-time.After(lingerTime):
+		return true
+	}
+}
+
 // beginDuplex must be called before the header of a streamed response is written. The function may
 // still be running, and may not have read yet. s may be nil.
 func (s *bodySource) beginDuplex() {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,15 @@ func TestHTTPRespondsWhileBodyIsOpen(t *testing.T) {
 	provider.MustRegister("echo_each", func(in iter.Seq2[int, error]) iter.Seq2[int, error] { return in })
 	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}})
 	testkit.Eventually(t, "the relay to join", func() bool { return len(relay.Members()) == 2 })
+	wrapped := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		type withoutUnwrap struct {
+			http.ResponseWriter
+			http.Hijacker
+			http.Flusher
+		}
+		provider.HTTP().ServeHTTP(withoutUnwrap{w, w.(http.Hijacker), w.(http.Flusher)}, r)
+	}))
+	t.Cleanup(wrapped.Close)
 
 	for _, test := range []struct {
 		name, call, accept string
@@ -43,11 +53,11 @@ func TestHTTPRespondsWhileBodyIsOpen(t *testing.T) {
 		{"timeout", "sum?timeout=50ms", "application/json", 504, "deadline_exceeded"},
 		{"rejected stream", "echo_each?arg=1", typeNDJSON, 400, "invalid_argument"},
 	} {
-		for path, node := range map[string]*mpreg.Server{"direct": provider, "relayed": relay} {
+		for path, url := range map[string]string{"direct": provider.URL(), "relayed": relay.URL(), "middleware": wrapped.URL} {
 			for framing, item := range map[string]string{"Transfer-Encoding: chunked": "3\r\n21\n\r\n", "Content-Length: 100": "21\n"} {
 				t.Run(test.name+","+path+","+framing, func(t *testing.T) {
 					t.Parallel()
-					status, line := putOneItem(t, node, test.call, "Accept: "+test.accept+"\r\n"+framing, item)
+					status, line := putOneItem(t, url, test.call, "Accept: "+test.accept+"\r\n"+framing, item)
 					if status != test.status || !strings.Contains(line, test.firstLine) {
 						t.Errorf("got status %d and %q, want %d and %q", status, line, test.status, test.firstLine)
 					}
@@ -58,9 +68,9 @@ func TestHTTPRespondsWhileBodyIsOpen(t *testing.T) {
 }
 
 // putOneItem starts an upload, sends item if the node asks for the body, and leaves the body open.
-func putOneItem(t *testing.T, node *mpreg.Server, call, headers, item string) (status int, firstLine string) {
+func putOneItem(t *testing.T, url, call, headers, item string) (status int, firstLine string) {
 	t.Helper()
-	host := strings.TrimPrefix(node.URL(), "ws://")
+	_, host, _ := strings.Cut(url, "://")
 	conn, err := net.Dial("tcp", host)
 	testkit.Must(t, err)
 	defer conn.Close()
