@@ -39,7 +39,7 @@ export GORACE=atexit_sleep_ms=0
 export RAPID_SEED=1
 
 # Long tests also wait for timers and other processes, so this flag runs one package more than there are cores.
-overlap=-p=$(($(nproc) + 1))
+parallel=-p=$(($(nproc) + 1))
 
 # go_test ARG... runs go test, and keeps its output for the summary.
 go_test() {
