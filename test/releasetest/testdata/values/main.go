@@ -1,6 +1,6 @@
 // Command values encodes and decodes the specimens with the version of mpreg that it is built against.
 //
-//	values encode        prints the encoding of each specimen that encoding/json carries
+//	values encode        prints the encoding of each specimen
 //	values decode FILE   reads that output, and prints the names of those that arrive unchanged
 package main
 
@@ -19,7 +19,7 @@ func each(visit func(name string, s specimen.Specimen, c codec.Codec)) {
 	for seed := range uint64(2) {
 		for _, s := range specimen.All(seed) {
 			for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
-				if _, carried := s.StandardJSON(); carried && !s.Type.Has("To", "Append") { // only Go 1.27 has those
+				if !s.Type.Has("To", "Append") { // only Go 1.27 has those
 					visit(fmt.Sprintf("%s/%s/%d", s, c.Name(), seed), s, c)
 				}
 			}
