@@ -22,7 +22,6 @@ import (
 func TestHTTPRespondsWhileBodyIsOpen(t *testing.T) {
 	t.Parallel()
 	provider := nodetest.Serve(t, mpreg.Config{Name: "provider"})
-	provider.MustRegister("sum", sumInput)
 	provider.MustRegister("first", func(in iter.Seq2[int, error]) (int, error) {
 		for n, err := range in {
 			return n, err
@@ -30,8 +29,12 @@ func TestHTTPRespondsWhileBodyIsOpen(t *testing.T) {
 		return 0, io.ErrUnexpectedEOF
 	})
 	provider.MustRegister("echo_each", func(in iter.Seq2[int, error]) iter.Seq2[int, error] { return in })
+	provider.MustRegister("sum", sumInput)
 	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}})
-	testkit.Eventually(t, "the relay to join", func() bool { return len(relay.Members()) == 2 })
+	testkit.Eventually(t, "the relay to know the last registration", func() bool {
+		_, err := relay.Client().Call(t.Context(), "sum", []int{1})
+		return err == nil
+	})
 	wrapped := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		type withoutUnwrap struct {
 			http.ResponseWriter
