@@ -57,7 +57,7 @@ jobs:
     needs: ci
     if: github.event_name == 'push'
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     steps:
       - uses: actions/checkout@v6
         with:
