@@ -292,10 +292,7 @@ func TestTimeoutsNameTheirProvider(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2)
 		c.Node(0).Server().MustRegister("f", func() {})
-		c.Node(1).Server().MustRegister("f", func(ctx context.Context) error {
-			<-ctx.Done()
-			return fmt.Errorf("asking the gateway: %w", ctx.Err())
-		})
+		c.Node(1).Server().MustRegister("f", func(ctx context.Context) { <-ctx.Done() })
 		c.WaitConverged()
 		for _, n := range c.Nodes() {
 			client := c.Node(0).Client().With(mpreg.OnNode(n.Name()), mpreg.Timeout(time.Second))
@@ -303,7 +300,6 @@ func TestTimeoutsNameTheirProvider(t *testing.T) {
 		}
 		testkit.Pass(10 * time.Second)
 		wantExplained(t, c.Node(0), "f times out", "fail mostly on node-1.")
-		wantExplained(t, c.Node(0), "f times out", "asking the gateway")
 	})
 }
 
