@@ -496,6 +496,10 @@ func ExampleServer_ClientFor() {
 
 	server.Handle("POST /actions/{name}", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client, err := server.ClientFor(r)
+		if errors.Is(err, mpreg.Unavailable) { // the credentials may be valid
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusUnauthorized)
 			return

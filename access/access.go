@@ -22,6 +22,7 @@ import (
 	"log/slog"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
@@ -52,9 +53,12 @@ func (f *File) Check(caller, function string, locs ...string) (allowed bool, why
 	return v.allowed, v.reason()
 }
 
-// Options returns the server options that enforce f: an authenticator, an entry authorizer and a
-// drain authorizer. Denied calls, and allowed calls that match the file's
-// audit patterns, are logged to log, whatever its level. A nil log means [slog.Default].
+// Options returns the three server options that enforce f. In order, they set the node's authenticator, the
+// rules for the calls that enter the cluster, and the drain authorizer. The rules apply in addition to
+// [mpreg.WithEntryAuthorizer]. To identify the file's callers with your own authenticator, omit the first option.
+//
+// Denied calls, and allowed calls that match the file's audit patterns, are logged to log, whatever its level.
+// A nil log means [slog.Default].
 func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if log == nil {
 		log = slog.Default()
@@ -63,9 +67,5 @@ func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if flaw := f.source.Latest(g.log).flaw; flaw != nil {
 		g.log.Warn("some settings of the access file are not in effect", "err", flaw)
 	}
-	return []mpreg.ServerOption{
-		mpreg.WithAuthenticator(g.authenticate),
-		serverOption{mpreg.WithEntryAuthorizer(g.authorize), g, g.audit.queue},
-		mpreg.WithDrainAuthorizer(g.mayDrain),
-	}
+	return hook.AccessFileOptions(g).([]mpreg.ServerOption) //nolint:errcheck // package mpreg returns this type
 }

@@ -25,8 +25,8 @@ type guard struct {
 	rates sync.Map // caller name → *limiter, which survives reloads that do not change its settings
 }
 
-// authenticate is the node's [mpreg.Authenticator].
-func (g *guard) authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+// Authenticate is the node's [mpreg.Authenticator].
+func (g *guard) Authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 	var certificate *x509.Certificate
 	if c.TLS != nil && len(c.TLS.VerifiedChains) > 0 {
 		certificate = c.TLS.PeerCertificates[0]
@@ -42,19 +42,7 @@ func (g *guard) authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Id
 	return identity, nil
 }
 
-// authorize is the entry authorizer of a node that does not see Decide, because the program has wrapped its option.
-func (g *guard) authorize(ctx context.Context, inv *mpreg.Invocation) error {
-	finish := g.Decide(hook.EntryCall{
-		Caller: mpreg.InfoFromContext(ctx).Identity.Name, Function: inv.Function,
-		Locs: inv.Locs, OfferLocs: inv.OfferLocs, Args: inv.Args,
-	})
-	if finish == nil {
-		return nil
-	}
-	return finish(ctx, inv)
-}
-
-// Decide is the node's [hook.Policy].
+// Decide authorizes a call that enters the cluster; see [hook.AccessFile].
 func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	p := g.file.source.Latest(g.log)
 	locs := call.OfferLocs
@@ -89,10 +77,13 @@ func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	return nil
 }
 
-// Stale reports whether the current contents of the file are not fully in effect.
-func (g *guard) Stale(*slog.Logger) bool { return g.file.source.Stale(g.log) }
+// Stale implements [hook.AccessRules].
+func (g *guard) Stale() bool { return g.file.source.Stale(g.log) }
 
-// Allows implements [hook.ListFilter].
+// Audit implements [hook.AccessRules].
+func (g *guard) Audit() hook.AuditLog { return g.audit.queue }
+
+// Allows implements [hook.AccessRules].
 func (g *guard) Allows(caller, function string, locs []string) bool {
 	return g.file.source.Latest(g.log).decide(caller, function, locs).allowed
 }
@@ -124,9 +115,9 @@ func (g *guard) refusal(code mpreg.Code, why string) mpreg.Authorizer {
 	}
 }
 
-// mayDrain is the node's drain authorizer. The call may have entered the cluster through a node
+// AuthorizeDrain is the node's drain authorizer. The call may have entered the cluster through a node
 // with a different access file, or none.
-func (g *guard) mayDrain(ctx context.Context, inv *mpreg.Invocation) error {
+func (g *guard) AuthorizeDrain(ctx context.Context, inv *mpreg.Invocation) error {
 	name := mpreg.InfoFromContext(ctx).Identity.Name
 	v := g.file.source.Latest(g.log).decide(name, inv.Function, inv.OfferLocs)
 	if !v.allowed {
@@ -150,12 +141,4 @@ func (g *guard) withinRate(c *caller) bool {
 		r, _ = stored.(*limiter)
 	}
 	return r.allow()
-}
-
-// serverOption is a server option through which a node also finds the guard's [hook.Policy], [hook.ListFilter] and
-// [hook.AuditLog].
-type serverOption struct {
-	mpreg.ServerOption
-	*guard
-	hook.AuditLog
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -44,11 +45,24 @@ func TestWrappedOptions(t *testing.T) {
 	}
 }
 
-func TestLaterEntryAuthorizerReplacesFile(t *testing.T) {
-	deny := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return errors.New("closed") })
-	s := nodetest.Serve(t, mpreg.Config{}, append(openFile(t).Options(nil), deny)...)
-	_, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("a")).Call(t.Context(), "echo", 1)
-	if !errors.Is(err, mpreg.PermissionDenied) {
-		t.Errorf("got %v, want the later authorizer's refusal", err)
+func TestFileAndEntryAuthorizerBothApply(t *testing.T) {
+	authorizer := mpreg.WithEntryAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+		if call.Headers["tenant"] == "closed" {
+			return errors.New("this tenant is closed")
+		}
+		return nil
+	})
+	for _, position := range []int{0, 3} {
+		options := slices.Insert(openFile(t).Options(testkit.Quiet), position, authorizer)
+		client := nodetest.Connect(t, nodetest.Serve(t, mpreg.Config{}, options...).URL(), mpreg.WithToken("a"))
+		for _, call := range []struct {
+			function, tenant string
+			want             error
+		}{{"mpreg.status", "open", mpreg.PermissionDenied}, {"echo", "closed", mpreg.PermissionDenied}, {"echo", "open", nil}} {
+			_, err := client.With(mpreg.Header("tenant", call.tenant)).Call(t.Context(), call.function, 1)
+			if !errors.Is(err, call.want) {
+				t.Errorf("authorizer at position %d, %s for tenant %s: got %v, want %v", position, call.function, call.tenant, err, call.want)
+			}
+		}
 	}
 }

@@ -18,6 +18,12 @@ import (
 
 // TestRevokedPermissionEndsStreams has functions that return normally when they are canceled, on the entry node and behind it.
 func TestRevokedPermissionEndsStreams(t *testing.T) {
+	allowAll := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil })
+	t.Run("file alone", func(t *testing.T) { testRevokedPermission(t, nil) })
+	t.Run("with an entry authorizer", func(t *testing.T) { testRevokedPermission(t, allowAll) })
+}
+
+func testRevokedPermission(t *testing.T, option mpreg.ServerOption) {
 	calls := map[string]func(context.Context, *mpreg.Client) error{
 		"feed": func(ctx context.Context, c *mpreg.Client) error {
 			for _, err := range c.Stream(ctx, "feed") {
@@ -43,7 +49,7 @@ func TestRevokedPermissionEndsStreams(t *testing.T) {
 				file, err := access.Open(name)
 				testkit.Must(t, err)
 				c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
-					return append(file.Options(new(testkit.Journal).Logger()), mpreg.WithToken("n"))
+					return append(file.Options(new(testkit.Journal).Logger()), mpreg.WithToken("n"), option)
 				}))
 				s := c.Node(provider).Server()
 				s.MustRegister("feed", func(ctx context.Context) iter.Seq2[int, error] {

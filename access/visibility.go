@@ -2,7 +2,7 @@ package access
 
 import "github.com/mpreg/mpreg"
 
-// MayList implements [hook.ListFilter]: a caller sees the functions that it may call.
+// MayList implements [hook.AccessRules]: a caller sees the functions that it may call.
 func (g *guard) MayList(caller string) func(function string) bool {
 	c := g.file.source.Latest(g.log).byName[caller]
 	if c == nil || c.grant("mpreg.functions") != "" { // an unknown caller is in process, or entered through another node

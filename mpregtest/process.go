@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
@@ -34,7 +35,8 @@ func newProcess(c *Cluster, index int, name string) (*process, error) {
 	for _, f := range c.options.configs {
 		f(index, &cfg)
 	}
-	opts := []mpreg.ServerOption{mpreg.WithLogger(p.output.logger())}
+	ignoreEnvironment, _ := hook.IgnoreEnvironment.(mpreg.ServerOption)
+	opts := []mpreg.ServerOption{ignoreEnvironment, mpreg.WithLogger(p.output.logger())}
 	for _, f := range c.options.servers {
 		opts = append(opts, f(index)...)
 	}

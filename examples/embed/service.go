@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -23,7 +24,12 @@ type service struct {
 
 // newService returns a service that serve will run on l.
 func newService(l net.Listener, log *slog.Logger) (*service, error) {
-	node, err := mpreg.NewServer(mpreg.Config{Name: "orders"},
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		return nil, err
+	}
+	cfg.Name = cmp.Or(cfg.Name, "orders")
+	node, err := mpreg.NewServer(cfg,
 		mpreg.WithMount("ws://"+l.Addr().String()+"/rpc"), // the public URL of the /rpc routes below
 		mpreg.WithLogger(log.With("part", "mpreg")))
 	if err != nil {

@@ -33,7 +33,7 @@ func (c *Cluster) Referrals() (urls []string) {
 // A node with an authorizer advertises none: clients may not be allowed to know the other nodes, or
 // this node may be the only one that guards them.
 func (c *Cluster) updateReferrals() {
-	if o := &c.node.Options; o.Authorize != nil || o.AuthorizeEntry != nil {
+	if c.node.Options.AuthorizesCalls() {
 		return
 	}
 	eligible := func(m *Member) bool {

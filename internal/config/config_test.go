@@ -63,7 +63,7 @@ func TestResolveLoadsTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	if got := o.AuthHeader(log).Get("Authorization"); got != "Bearer new" {
+	if got := config.AuthHeader(o.Token(log)).Get("Authorization"); got != "Bearer new" {
 		t.Errorf("presents %q, want the first token", got)
 	}
 	for token, want := range map[string]bool{"new": true, "old": true, "#comment": false, "": false} {

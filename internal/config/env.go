@@ -38,9 +38,6 @@ const variableSupervised = envPrefix + "SUPERVISED"
 // variableAccess names the access file, which only programs that use package access read.
 const variableAccess = envPrefix + "ACCESS"
 
-// accessIgnoredWarning is logged if an access file is configured but not enforced.
-const accessIgnoredWarning = variableAccess + " is ignored by this program, so its rules are not enforced; load it with package access"
-
 // FromEnv implements mpreg.ConfigFromEnv.
 func FromEnv() (Config, error) {
 	env, err := readEnvironment()
@@ -246,9 +243,6 @@ func (e environment) lint() []string {
 	var list []string
 	for _, name := range e.unknown() {
 		list = append(list, describeUnknown(name))
-	}
-	if file, _ := e.Lookup(variableAccess); file != "" {
-		list = append(list, accessIgnoredWarning)
 	}
 	for _, note := range e.file.Notes {
 		if slices.Contains(knownVariables(), note.Name) && !isSet(note.Name) {

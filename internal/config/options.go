@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/config/tlsfile"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
@@ -27,6 +28,8 @@ type CommonOptions struct {
 	tls    tlsSource                  // nil if there is none
 	token  *string                    // nil if there is none; fmt does not follow the pointer
 	tokens *textfile.Source[[]string] // overrides token if non-nil
+
+	protections protections
 }
 
 // ServerOptions are the settings of a node that are not part of its [Config].
@@ -38,37 +41,43 @@ type ServerOptions struct {
 	Authenticate   hook.Authenticator
 	Authorize      hook.Authorizer // for commands that run here
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
-	EntryPolicy    hook.Policy     // if not nil, it is used in place of AuthorizeEntry, with which it agrees
-	ListFilter     hook.ListFilter
-	Audit          hook.AuditLog // may be nil
+	AuthorizeDrain hook.Authorizer // for mpreg.drain; nil rejects all callers
+	AccessFile     hook.AccessFile // may be nil
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
+
+	IgnoreEnvironment bool              // see [hook.IgnoreEnvironment]
+	SecurityWarnings  []SecurityWarning // set by [Resolve]
 }
 
 // StaleFiles names the kinds of files whose current contents are not fully in effect.
 func (o *ServerOptions) StaleFiles(log *slog.Logger) (names []string) {
-	check := func(name string, source any) {
-		if s, ok := source.(interface{ Stale(*slog.Logger) bool }); ok && s.Stale(log) {
-			names = append(names, name)
-		}
+	if o.AccessFile != nil && o.AccessFile.Stale() {
+		names = append(names, "access file")
 	}
-	check("access file", o.ListFilter)
-	check("TLS files", o.tls)
-	if o.tokens != nil {
-		check("token file", o.tokens)
+	if files, ok := o.tls.(*tlsfile.Source); ok && files.Stale(log) {
+		names = append(names, "TLS files")
+	}
+	if o.tokens != nil && o.tokens.Stale(log) {
+		names = append(names, "token file")
 	}
 	return names
 }
 
+// ChecksEntry reports whether the node authorizes the calls that enter the cluster through it.
+func (o *ServerOptions) ChecksEntry() bool { return o.AccessFile != nil || o.AuthorizeEntry != nil }
+
+// AuthorizesCalls reports whether the node has an access file, or an authorizer for calls.
+func (o *ServerOptions) AuthorizesCalls() bool { return o.Authorize != nil || o.ChecksEntry() }
+
 // HasCustomAuthorizer reports whether application code authorizes calls.
 func (o *ServerOptions) HasCustomAuthorizer() bool {
-	return o.Authorize != nil || o.AuthorizeEntry != nil && o.EntryPolicy == nil
+	return o.Authorize != nil || o.AuthorizeEntry != nil
 }
 
 // validate rejects options that would otherwise fail later with an obscure error.
 func (o *ServerOptions) validate() error {
-	c := o.ListenTLS(slog.Default())
-	if !o.Mounted && c != nil && len(c.Certificates) == 0 && c.GetCertificate == nil && c.GetConfigForClient == nil {
+	if !o.Mounted && o.ListenTLS(slog.Default()) != nil && !o.hasServerCert() {
 		return errors.New("mpreg: WithTLS: tls.Config has no server certificate")
 	}
 	if !o.Mounted {

@@ -71,20 +71,30 @@ func TestReusableMemory(t *testing.T) {
 	}
 }
 
-// TestAuthorizersAndReusableMemory: a request is reused unless an authorizer has seen it, whatever a policy has seen.
+// allowingFile is an access file that allows every call, and then runs finish.
+type allowingFile struct {
+	hook.AccessRules
+	finish hook.Authorizer
+}
+
+func (f allowingFile) Decide(hook.EntryCall) hook.Authorizer { return f.finish }
+
+// TestAuthorizersAndReusableMemory: a request is reused unless an authorizer has seen it, whatever an access file has seen.
 func TestAuthorizersAndReusableMemory(t *testing.T) {
 	allow := func(context.Context, *hook.Invocation) error { return nil }
 	for name, test := range map[string]struct {
-		policy  hook.Policy
-		private bool
+		file       hook.AccessFile
+		authorizer hook.Authorizer
+		private    bool
 	}{
-		"authorizer":       {nil, false},
-		"policy":           {func(hook.EntryCall) hook.Authorizer { return nil }, true},
-		"policy that logs": {func(hook.EntryCall) hook.Authorizer { return allow }, false},
+		"authorizer":          {authorizer: allow},
+		"file":                {file: allowingFile{}, private: true},
+		"file that logs":      {file: allowingFile{finish: allow}},
+		"file and authorizer": {file: allowingFile{}, authorizer: allow},
 	} {
 		eng := newEngine(t)
-		eng.env.Node.Options.AuthorizeEntry = allow
-		eng.env.Node.Options.EntryPolicy = test.policy
+		eng.env.Node.Options.AuthorizeEntry = test.authorizer
+		eng.env.Node.Options.AccessFile = test.file
 		enginetest.Register(t, envOf(eng), "f", func() {})
 		r := enginetest.Request(enginetest.Command("a", "f"))
 		e, err := eng.Prepare(new(job.ClientOrigin("peer", nil, nil)), r, codec.JSON{}, new(Memory))

@@ -13,6 +13,7 @@ const (
 	Limit    = "limit"
 	Changed  = "changed"
 	Idle     = "idle"
+	Security = "security"
 
 	// These only explain other symptoms.
 	Surge = "surge"

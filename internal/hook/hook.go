@@ -48,22 +48,6 @@ type Authenticator func(context.Context, Credentials) (Identity, error)
 // Authorizer mirrors mpreg.Authorizer.
 type Authorizer func(context.Context, *Invocation) error
 
-// An EntryCall is what a [Policy] decides on. Its fields are as in an [Invocation].
-type EntryCall struct {
-	Caller    string // the name of its identity
-	Function  string
-	Locs      []string
-	OfferLocs []string
-	Args      []codec.Value
-}
-
-// A Policy is an entry authorizer that is not application code; the options of package access have one. It neither
-// changes nor retains the call, so the request's memory can be reused.
-//
-// It returns nil to allow the call. To reject or to log it, it returns an authorizer, which is treated like any other
-// but must not change the headers.
-type Policy func(EntryCall) (finish Authorizer)
-
 // EventKind mirrors mpreg.EventKind.
 type EventKind string
 
@@ -96,23 +80,3 @@ type Event struct {
 
 // Observer mirrors mpreg.Observer.
 type Observer func(context.Context, Event)
-
-// A ListFilter limits which functions a node reveals to a caller. The options of package access implement it,
-// because an interceptor for a few built-in functions would make every call slower.
-type ListFilter interface {
-	// MayList returns the test for the functions that a caller may see, or nil for all. The entry
-	// authorizer must deny calls of the others.
-	MayList(caller string) func(function string) bool
-
-	// Allows reports whether a caller may still call a registration with the given locs. It counts and logs nothing.
-	Allows(caller, function string, locs []string) bool
-}
-
-// An AuditLog is written in the background. The options of package access implement it.
-type AuditLog interface {
-	// Dropped returns the number of records that were not written.
-	Dropped() int64
-
-	// Flush waits briefly for the queued records to be written, and drops those that are not.
-	Flush()
-}

@@ -88,13 +88,13 @@ func (c *httpCall) bodyIsStream(function, mediaType string) bool {
 	default:
 		// The call is about to fail, so spare the caller the upload. With an entry authorizer, that would
 		// reveal which functions exist.
-		return typed && !query.Has("wait") && !query.Has("node") && c.handler.node.Options.AuthorizeEntry == nil
+		return typed && !query.Has("wait") && !query.Has("node") && !c.handler.node.Options.ChecksEntry()
 	}
 }
 
 // sees reports whether the caller may know of a function.
 func (c *httpCall) sees(function string) bool {
-	filter := c.handler.node.Options.ListFilter
+	filter := c.handler.node.Options.AccessFile
 	if filter == nil {
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -25,30 +26,27 @@ const anonymousToken = "anonymous"
 
 var (
 	errNoCertificate = errors.New("no certificate from a CA that is trusted for clients")
+	errAnonymous     = errors.New("a node with strict security does not accept the token \"anonymous\"")
 	errNoToken       = errors.New("no token")
 	errNotNode       = errors.New("the credentials do not allow joining as a node")
 )
 
-// requiresCertificate reports whether callers need a client certificate.
-func (m *Manager) requiresCertificate() bool {
-	o := &m.node.Options
-	return o.RequireClientCert || !o.Mounted && o.HandshakeTLS(m.node.Log).ClientAuth == tls.RequireAndVerifyClientCert
-}
-
 // isProtected reports whether joining takes credentials.
 func (m *Manager) isProtected() bool {
-	return m.node.Options.Authenticate != nil || m.node.Options.HasToken() || m.requiresCertificate()
+	return m.node.Options.AuthenticatesCallers() || m.node.Options.HasToken()
 }
 
 // identifyDialed returns the principal of the dialed node that sent h.
 func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal, *rpcerr.Error) {
 	m, o := s.manager, &s.node.Options
 	// With only a token of its own, this node has nothing to revoke. The peer has shown that it knows that token.
-	onlyToken := o.Authenticate == nil && !m.requiresCertificate()
-	if !m.isProtected() || onlyToken && h.Protected {
+	onlyToken := o.Authenticate == nil && !o.VerifiesClientCerts()
+	if !m.isProtected() || (onlyToken && h.Protected) {
 		return dialedNode, nil
 	}
-	if !h.Supports(wire.FeatureMutual) {
+	strict := s.node.Config.StrictSecurity
+	isOlder := !h.Supports(wire.FeatureMutual)
+	if isOlder && !strict {
 		s.logUnchecked(h, "it runs an older release")
 		return dialedNode, nil
 	}
@@ -59,6 +57,9 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 		return p, nil
 	case errors.Is(err, hook.ErrCannotVerify), ctx.Err() != nil:
 		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot verify the credentials of node %q now", h.Name)
+	case isOlder:
+		err = fmt.Errorf("%w; its release presents no token when it is dialed, so upgrade it", err)
+	case strict: // allows no exception
 	case !onlyToken && (h.Protected || !s.presentsCredentials()) && s.cannotRecognizeNodes(ctx, err):
 		if p := m.unrecognizedNode(); p != nil {
 			s.logUnchecked(h, "this node does not recognize the credentials of nodes that it dials")
@@ -76,7 +77,7 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 // identifyNode returns the principal of a node that connects with c, or why it may not join.
 func (m *Manager) identifyNode(ctx context.Context, c hook.Credentials) (*principal, error) {
 	o := &m.node.Options
-	if m.requiresCertificate() && (c.TLS == nil || len(c.TLS.VerifiedChains) == 0) {
+	if o.VerifiesClientCerts() && (c.TLS == nil || len(c.TLS.VerifiedChains) == 0) {
 		return nil, errNoCertificate
 	}
 	var p *principal

@@ -103,7 +103,7 @@ func (m *Monitor) Symptoms() []health.Symptom {
 	if !m.Node.Reached(nodestate.Ready) || m.Node.Reached(nodestate.LameDuck) {
 		return nil
 	}
-	list := slices.Concat(m.refusals(), m.limits(), m.staleFiles(), m.sample())
+	list := slices.Concat(m.securityWarnings(), m.refusals(), m.limits(), m.staleFiles(), m.sample())
 	list = append(list, m.events(list)...)
 	return list[:min(len(list), maxSymptoms)]
 }
@@ -251,13 +251,13 @@ func (m *Monitor) logs() (list []finding) {
 		f.expiry = memory // a quiet node may not try again
 		list = append(list, f)
 	}
-	audit := m.Node.Options.Audit
-	if audit == nil {
+	file := m.Node.Options.AccessFile
+	if file == nil {
 		return list
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if dropped := audit.Dropped(); dropped > m.auditDropped {
+	if dropped := file.Audit().Dropped(); dropped > m.auditDropped {
 		m.auditDropped = dropped
 		m.auditDroppedAt = time.Now()
 	}
@@ -273,6 +273,14 @@ func (m *Monitor) staleFiles() (list []health.Symptom) {
 		f := down(name, "A change to the "+name+" is not in effect", "")
 		f.Detail = "It cannot be loaded in full. The node's log says why."
 		list = append(list, f.Symptom)
+	}
+	return list
+}
+
+// securityWarnings finds the protections that are not in effect.
+func (m *Monitor) securityWarnings() (list []health.Symptom) {
+	for _, w := range m.Sessions.SecurityWarnings() {
+		list = append(list, health.Symptom{Kind: health.Security, Subject: w.Setting, Summary: w.Problem, Detail: "To fix this, " + w.Fix + "."})
 	}
 	return list
 }

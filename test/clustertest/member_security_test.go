@@ -189,6 +189,9 @@ func testOutsider(t *testing.T, setup setup, isSeed bool, outsider holder) {
 	})
 	testkit.Pass(15 * time.Second)
 	wantCluster(t, c, 0, 1, 2)
+	if got := c.Node(0).Server().Status().Symptoms; len(got) > 0 {
+		t.Errorf("a documented setup has the symptoms %+v, want none", got)
+	}
 	replaced = true
 	c.Node(2).Kill()
 	c.Node(2).Restart()
@@ -437,4 +440,30 @@ func TestAddAuthentication(t *testing.T) {
 		wantCluster(t, c, 0, 1, 2)
 		wantOutside(t, c, 3)
 	})
+}
+
+// TestStrictNodeChecksEveryDialedNode has a seed that only an exception would let in.
+func TestStrictNodeChecksEveryDialedNode(t *testing.T) {
+	for name, authenticate := range map[string]mpreg.Authenticator{
+		"anonymous":      mpreg.TokenHolder(mpreg.Identity{Node: true}, "anonymous"),
+		"knows no nodes": mpreg.TokenHolder(mpreg.Identity{Name: "user"}, "user"),
+	} {
+		for _, strict := range []bool{false, true} {
+			inBubble(t, fmt.Sprint(name, "/", strict), func(t *testing.T) {
+				c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+					if i == 0 {
+						return nil
+					}
+					cfg.StrictSecurity = strict
+					return []mpreg.ServerOption{mpreg.WithAuthenticator(authenticate)}
+				})
+				testkit.Pass(15 * time.Second)
+				if strict {
+					wantOutside(t, c, 1)
+				} else {
+					wantCluster(t, c, 0, 1)
+				}
+			})
+		}
+	}
 }

@@ -59,6 +59,11 @@ func newGoClient(t *testing.T, e endpoint, c codec.Codec) *mpreg.Client {
 	if e.tls != nil {
 		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
 	}
+	if e.tokenFile != "" {
+		token, err := mpreg.TokenFromFile(e.tokenFile)
+		testkit.Must(t, err)
+		opts = append(opts, token)
+	}
 	return nodetest.Connect(t, strings.Join(e.urls, ","), opts...)
 }
 

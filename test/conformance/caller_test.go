@@ -38,6 +38,7 @@ type endpoint struct {
 	interceptors []mpreg.Interceptor // of a Go client
 	callerScript *script             // of an SDK
 	renewToken   func() string       // replaces token, for an SDK
+	tokenFile    string              // replaces token, for a Go client
 }
 
 type request struct {

@@ -136,11 +136,13 @@ func (c *cluster) endpoint(token string) endpoint {
 }
 
 // writeAccessFile allows the caller every function except "forbidden", one that does not exist,
-// and mpreg.describe.
+// mpreg.describe, and those that replacedRegistration adds.
 func writeAccessFile(t *testing.T, p path) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
-	allowed["missing"], allowed["mpreg.describe"] = function{}, function{}
+	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report"} {
+		allowed[name] = function{}
+	}
 	for _, name := range slices.Collect(maps.Keys(allowed)) {
 		allowed[p.nameOf(name)] = function{}
 	}

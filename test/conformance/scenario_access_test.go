@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -25,6 +28,35 @@ func accessDenied(c *cell) {
 	c.wantError(c.do(call("forbidden", p.key, nil)), mpreg.PermissionDenied, no)
 	c.wantError(c.do(graph(step("sum", "add", 1, 2), step("hidden", "forbidden", p.key, ref{"sum"}))), mpreg.PermissionDenied, no)
 	c.wantRuns(p, 0)
+}
+
+func fileAndEntryAuthorizer(c *cell) {
+	c.ownCluster(mpreg.Config{StrictSecurity: true}, mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+		if strings.HasSuffix(strings.ToLower(inv.Function), "record") { // a gRPC method has a prefix
+			return errors.New("denied")
+		}
+		return nil
+	}))
+	p := c.newProbe()
+	c.wantError(c.do(call("forbidden", p.key, nil)), mpreg.PermissionDenied, no)
+	c.wantError(c.do(call("record", p.key, nil)), mpreg.PermissionDenied, no)
+	c.wantRuns(p, 0)
+	c.wantResult(c.do(call("add", 1, 2)), 3)
+}
+
+func authenticatorOutage(c *cell) {
+	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+		if cr.Token == "uncached" {
+			return mpreg.Identity{}, mpreg.Errorf(mpreg.Unavailable, "private-host is down")
+		}
+		return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
+	}))
+	c.connect(c.endpoint("uncached"))
+	got := c.do(call("add", 1, 2))
+	c.wantError(got, mpreg.Unavailable, no)
+	if strings.Contains(got.Err.Message, "private-host") {
+		c.Errorf("got %v, want no text of the authenticator", got)
+	}
 }
 
 // replacedRegistration replaces a registration while a call of it is being authorized.
@@ -148,6 +180,31 @@ func renewedToken(c *cell) {
 		c.wantRuns(p, 1)
 		return accepted.Load() == "second"
 	})
+}
+
+// renewedTokenFile keeps the first token valid, so the client has no reason to present the second on a new connection.
+func renewedTokenFile(c *cell) {
+	var checksOfSecond atomic.Int64
+	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+		switch cr.Token {
+		case nodeToken, workerToken:
+			return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
+		case "second":
+			checksOfSecond.Add(1)
+		}
+		return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
+	}))
+	e := c.endpoint("")
+	e.tokenFile = filepath.Join(c.TempDir(), "token")
+	testkit.Must(c, os.WriteFile(e.tokenFile, []byte("first"), 0o600))
+	c.connect(e)
+	p := c.newProbe()
+	_, running := c.startRunning(call("block", p.key), p)
+
+	testkit.Must(c, os.WriteFile(e.tokenFile, []byte("second"), 0o600))
+	testkit.Eventually(c, "the connection uses the new token", func() bool { return checksOfSecond.Load() > 2 })
+	testkit.Must(c, running.ctx.Err())
+	c.wantUsable()
 }
 
 func endsStream(invalidate invalidation) func(*cell) {

@@ -143,12 +143,15 @@ var scenarios = []scenario{
 
 	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},
 	{"access/denied", accessDenied, "A function outside the access file is not executed."},
+	{"access/authorizer", fileAndEntryAuthorizer, "An access file and an entry authorizer both apply, with strict security."},
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
 	{"credentials/expired", rejectsCalls(expire), "An expired token makes no new calls."},
 	{"credentials/renewed", renewedToken, "A client with a token callback loses no call when its token is replaced."},
+	{"credentials/renewed-file", renewedTokenFile, "A Go client presents a new token from its file while a call runs."},
+	{"credentials/outage", authenticatorOutage, "If the authenticator is unavailable, so is the call."},
 	{"credentials/revoked-stream", endsStream(revoke), "A stream ends after its token is revoked."},
 	{"credentials/expired-stream", endsStream(expire), "A stream ends after its token expires."},
 
@@ -269,6 +272,12 @@ var exclusions = []exclusion{
 		[]string{"values/binary-results"},
 		[]string{"go-json", "go-cbor", "in-process", "client-for", "websocket", "http", "cli"}, "A Go caller chooses the type of a result, and the others read JSON.",
 	},
+	{
+		[]string{"credentials/renewed-file"},
+		[]string{"go-cbor", "client-for", stubsCaller, "websocket", "http", "cli", "python", "python-blocking", "javascript"},
+		"The scenario is about the Go client's connection, whatever its codec.",
+	},
+	{[]string{"credentials/outage"}, []string{"websocket"}, "The error is the response to the `auth` message, which this caller ignores."},
 	{
 		[]string{"credentials/renewed"},
 		[]string{"go-json", "go-cbor", "client-for", stubsCaller, "websocket", "http", "cli"}, "Only the SDKs have a token callback.",

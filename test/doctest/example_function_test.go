@@ -124,7 +124,11 @@ func Example_functionCodec() {
 }
 
 func mountNode(mux *http.ServeMux, addr string) (*mpreg.Server, error) {
-	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithMount("ws://"+addr+"/rpc"))
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		return nil, err
+	}
+	server, err := mpreg.NewServer(cfg, mpreg.WithMount("ws://"+addr+"/rpc"))
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 // These examples back docs/guides/embedding.md.
 
 func Example_guideInterceptor() {
+	var cfg mpreg.Config
 	logCalls := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)
@@ -18,7 +19,7 @@ func Example_guideInterceptor() {
 			return v, err
 		}
 	}
-	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithInterceptors(logCalls))
+	server, err := mpreg.NewServer(cfg, mpreg.WithInterceptors(logCalls))
 
 	check(err)
 	server.MustRegister("add", func(a, b int) int { return a + b })

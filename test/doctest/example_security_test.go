@@ -89,6 +89,8 @@ func Example_tlsAndToken() {
 		TLSKey:    "node-key.pem",
 		TLSCA:     "ca.pem",        // verifies the nodes that this one dials
 		TokenFile: "cluster.token", // presented to peers, and required of every caller
+
+		StrictSecurity: true, // refuses to start if a protection is not in effect
 	})
 
 	check(err)

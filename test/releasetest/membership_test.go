@@ -1,9 +1,19 @@
 package releasetest_test
 
 import (
+	"context"
 	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 // status is what the command line says of a node.
@@ -112,4 +122,63 @@ func TestTokens(t *testing.T) {
 		b.leave()
 		a.leave()
 	})
+}
+
+// TestStrictSecurity has nodes of a release on both sides of a strict one: a seed without credentials, which must
+// stay out, and a node that dials with the token, which must join.
+func TestStrictSecurity(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, today *version) {
+		outsider := serve(t, old, "outsider", settings{})
+		strict := serve(t, today, "strict", settings{token: "s3cret", strict: true, peers: []*node{outsider}})
+		strict.await(today, "it rejects its seed", func(s status) bool {
+			return len(s.Seeds) == 1 && strings.Contains(s.Seeds[0].Error, "does not accept its credentials") && s.Members["alive"] == 1
+		}, "--token", "s3cret")
+
+		member := serve(t, old, "member", settings{token: "s3cret", peers: []*node{strict}})
+		if got, want := run(t, today.program, "whoami", strict.url, "member", "s3cret"), "node map[]: 3\n"; got != want {
+			t.Errorf("a call through the strict node: got %q, want %q", got, want)
+		}
+		strict.await(today, "only the member has joined", func(s status) bool { return s.Members["alive"] == 2 }, "--token", "s3cret")
+		member.leave()
+		strict.leave()
+		outsider.leave()
+	})
+}
+
+// TestRenewedClientToken checks that a released node ignores the token that a Go client presents on its open connection.
+func TestRenewedClientToken(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		n := serve(t, old, "old", settings{token: "s3cret"})
+		file := filepath.Join(t.TempDir(), "token")
+		testkit.Must(t, os.WriteFile(file, []byte("s3cret"), 0o600))
+		token, err := mpreg.TokenFromFile(file)
+		testkit.Must(t, err)
+		var written atomic.Int64
+		var log testkit.Journal
+		client := nodetest.Connect(t, n.url, token, mpreg.WithLogger(log.Logger()),
+			mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+				return countingConn{conn, &written}, err
+			}))
+		_, err = client.Call(t.Context(), "echo", 1)
+		testkit.Must(t, err)
+
+		const size = 4000 // more than anything else that the client writes
+		testkit.Must(t, os.WriteFile(file, []byte(strings.Repeat("x", size)), 0o600))
+		testkit.Eventually(t, "the client presents the new token", func() bool { return written.Load() > size })
+		if _, err := client.Call(t.Context(), "echo", 1); err != nil { // a new connection would be rejected
+			t.Errorf("the call after the renewal failed: %v\n%s", err, log.Take())
+		}
+		n.leave()
+	})
+}
+
+type countingConn struct {
+	net.Conn
+	written *atomic.Int64
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	defer c.written.Add(int64(len(p)))
+	return c.Conn.Write(p)
 }

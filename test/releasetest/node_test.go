@@ -20,6 +20,7 @@ type settings struct {
 	token   string
 	ca      string // a file of CAs to trust
 	open    bool   // it has the token, and no authenticator
+	strict  bool
 }
 
 // serve starts a node of a version. Its name is also a loc of all its functions, so
@@ -35,6 +36,9 @@ func serve(t *testing.T, v *version, name string, s settings) *node {
 	}
 	if s.ca != "" {
 		env += "MPREG_TLS_CA='" + s.ca + "'\n"
+	}
+	if s.strict {
+		env += "MPREG_STRICT_SECURITY=true\n"
 	}
 	args := []string{"node"}
 	if s.token != "" {

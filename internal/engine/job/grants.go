@@ -33,13 +33,16 @@ type grant struct {
 
 // WatchGrants sets j.Grants if the request needs it, and returns the context in which it runs.
 func (j *Job) WatchGrants(ctx context.Context) context.Context {
-	options := &j.Node.Options
-	if options.EntryPolicy == nil || options.ListFilter == nil || !j.ChecksEntry() || !j.Request.Stream && j.Request.Input() == nil {
+	file := j.Node.Options.AccessFile
+	if file == nil || !j.ChecksEntry() {
+		return ctx
+	}
+	if !j.Request.Stream && j.Request.Input() == nil {
 		return ctx
 	}
 	caller := j.Origin.Identity.Name
 	g := &Grants{byCommand: make(map[string]grant)}
-	g.allows = func(function string, locs []string) bool { return options.ListFilter.Allows(caller, function, locs) }
+	g.allows = func(function string, locs []string) bool { return file.Allows(caller, function, locs) }
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()

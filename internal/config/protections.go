@@ -1,0 +1,88 @@
+package config
+
+import (
+	"fmt"
+
+	"github.com/mpreg/mpreg/internal/hook"
+)
+
+// A protection is a security setting of which a node has at most one, so that a later option replaces an earlier one.
+type protection struct {
+	name string
+	fix  string // how to get the effect of two options
+}
+
+const combineAuthorizers = "pass one authorizer that makes both checks"
+
+var (
+	tlsProtection             = protection{"TLS configuration", "put all TLS settings into one option"}
+	tokenProtection           = protection{"token", "pass only TokenFromFile, with the token that the node presents on the first line"}
+	authenticatorProtection   = protection{"authenticator", "pass only one: combine yours with AnyOf, or omit the first of an access file's options"}
+	authorizerProtection      = protection{"authorizer", combineAuthorizers}
+	entryAuthorizerProtection = protection{"entry authorizer", combineAuthorizers}
+	drainAuthorizerProtection = protection{"drain authorizer", "pass only one; with an access file, grant mpreg.drain there"}
+	accessFileProtection      = protection{"access rules", "put all callers into one access file"}
+)
+
+// AccessFileOption is the name of an access file's options in a [SecurityWarning].
+const AccessFileOption = "access.File.Options"
+
+// protections records which option has set each protection, to warn of those that were replaced.
+type protections struct {
+	setBy    map[protection]string
+	replaced []SecurityWarning
+}
+
+// record notes that an option has set p or, unless enabled, has removed it.
+func (r *protections) record(p protection, option string, enabled bool) {
+	if earlier, ok := r.setBy[p]; ok {
+		r.replaced = append(r.replaced, SecurityWarning{
+			Setting: earlier,
+			Problem: fmt.Sprintf("%s replaces the %s of an earlier %s", option, p.name, earlier),
+			Fix:     p.fix,
+		})
+	}
+	if !enabled {
+		delete(r.setBy, p)
+		return
+	}
+	if r.setBy == nil {
+		r.setBy = make(map[protection]string)
+	}
+	r.setBy[p] = option
+}
+
+// SetAuthenticator sets the authenticator for the option with the given name.
+func (o *ServerOptions) SetAuthenticator(option string, a hook.Authenticator) {
+	o.protections.record(authenticatorProtection, option, a != nil)
+	o.Authenticate = a
+}
+
+// AuthenticatesByAccessFile reports whether the authenticator is that of an access file.
+func (o *ServerOptions) AuthenticatesByAccessFile() bool {
+	return o.protections.setBy[authenticatorProtection] == AccessFileOption
+}
+
+// SetAuthorizer implements mpreg.WithAuthorizer.
+func (o *ServerOptions) SetAuthorizer(a hook.Authorizer) {
+	o.protections.record(authorizerProtection, "WithAuthorizer", a != nil)
+	o.Authorize = a
+}
+
+// SetEntryAuthorizer implements mpreg.WithEntryAuthorizer.
+func (o *ServerOptions) SetEntryAuthorizer(a hook.Authorizer) {
+	o.protections.record(entryAuthorizerProtection, "WithEntryAuthorizer", a != nil)
+	o.AuthorizeEntry = a
+}
+
+// SetDrainAuthorizer sets the drain authorizer for the option with the given name.
+func (o *ServerOptions) SetDrainAuthorizer(option string, a hook.Authorizer) {
+	o.protections.record(drainAuthorizerProtection, option, a != nil)
+	o.AuthorizeDrain = a
+}
+
+// SetAccessFile sets the rules of an access file.
+func (o *ServerOptions) SetAccessFile(file hook.AccessFile) {
+	o.protections.record(accessFileProtection, AccessFileOption, true)
+	o.AccessFile = file
+}
