@@ -1,21 +1,29 @@
 # Three nodes on one machine, with Prometheus and Grafana. Build the image, then run in this directory:
 #
+#   mpreg token cluster.token && chmod 640 cluster.token && sudo chgrp 65534 cluster.token
 #   docker compose up
-#   mpreg call --url ws://localhost:6747 echo hi
+#   mpreg call --url ws://localhost:6747 --token-file cluster.token echo hi
 #
-# Grafana is at http://localhost:3000. There is no authentication, so the ports are bound to 127.0.0.1.
+# Grafana is at http://localhost:3000. It has no authentication and the nodes have no TLS, so
+# the ports are bound to 127.0.0.1.
 name: mpreg
+
+secrets:
+  token: {file: ./cluster.token}
 
 x-node: &node
   image: mpreg
   restart: unless-stopped
   stop_grace_period: 45s # longer than MPREG_LAME_DUCK plus MPREG_DRAIN_TIMEOUT (30 s)
   tmpfs: /tmp # for large intermediate results
+  secrets: [token]
   command: [serve, --open-metrics, --log-format=json]
 
 x-environment: &environment
   MPREG_CLUSTER_ID: mpreg-compose # give each cluster its own
   MPREG_PEERS: ws://a:6747,ws://b:6747,ws://c:6747
+  MPREG_TOKEN_FILE: /run/secrets/token
+  MPREG_STRICT_SECURITY: "true"
   MPREG_LAME_DUCK: 5s
   MPREG_MAX_LEASE_BYTES: 512MiB # limits /tmp, which is held in memory
 

@@ -105,6 +105,14 @@ func TestCompose(t *testing.T) {
 	}
 }
 
+func TestStrictSecurity(t *testing.T) {
+	for _, name := range []string{"Dockerfile", "compose.yaml", "kubernetes.yaml", "mpreg.service"} {
+		if got := find(t, name, `^[^#\n]*MPREG_STRICT_SECURITY.*(true|false)`); got != "true" {
+			t.Errorf("%s sets MPREG_STRICT_SECURITY to %s, want true", name, got)
+		}
+	}
+}
+
 // TestSystemd checks the unit with systemd's own tool. ExecStart has to name a program that exists.
 func TestSystemd(t *testing.T) {
 	tool, err := exec.LookPath("systemd-analyze")
