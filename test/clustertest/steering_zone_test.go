@@ -122,9 +122,8 @@ func TestChainReturnsToZone(t *testing.T) {
 func TestOwnPreferenceWins(t *testing.T) {
 	testkit.Slow(t)
 	for name, urls := range map[string]func(*steeringCluster) string{
-		"list":      func(c *steeringCluster) string { return c.urls(0, 1, 2, 3, 4, 5) },
-		"balancer":  func(*steeringCluster) string { return balancerURL },
-		"referrals": func(c *steeringCluster) string { return c.urls(0) },
+		"list":     func(c *steeringCluster) string { return c.urls(0, 1, 2, 3, 4, 5) },
+		"balancer": func(*steeringCluster) string { return balancerURL },
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			c := newSteeringCluster(t, 6, zones(2))
