@@ -193,7 +193,7 @@ func ExampleCommand_AtEach() {
 	node, stop := startNode(nil)
 	defer stop()
 	search := func(ctx context.Context, word string) string {
-		return word + " in " + mpreg.InfoFromContext(ctx).Locs[0]
+		return word + " in " + mpreg.InfoFromContext(ctx).Shard
 	}
 	if err := node.Register("search", search, "shard=0", "shard=1", "shard=2"); err != nil {
 		fmt.Println(err)

@@ -40,6 +40,17 @@ func (tx *Tx) Set(name string, locs []string, f *Function) {
 	tx.changed = true
 }
 
+// SetSlots announces how many calls an offer runs at once, if it exists. Unlike Set, it keeps the offer's counters.
+func (tx *Tx) SetSlots(name string, locs []string, slots int) {
+	o := tx.registry.exact(name, locs)
+	if o == nil || o.Target.Slots() == wire.OfferSlots(slots) {
+		return
+	}
+	o.Target.SetSlots(wire.OfferSlots(slots))
+	tx.registry.touch(o, true)
+	tx.changed = true
+}
+
 // MarkVacated records that offers were removed because their last worker exited, and not to retire them.
 func (tx *Tx) MarkVacated(offers []wire.OfferKey) {
 	for _, o := range offers {

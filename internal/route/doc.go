@@ -20,9 +20,9 @@
 //   - If the query lists nodes that hold the call's inputs, the candidate that holds the
 //     most bytes wins.
 //   - Otherwise the one of two random candidates with fewer calls in flight wins, unless
-//     a hop would be wasted.
+//     a hop would be wasted, or the call would queue there while another has a free slot.
 //
-// If every candidate was tried, is ejected or is suspect, the matching targets with the
+// If every candidate was tried, hangs or is unreachable, the matching targets with the
 // next fewest extra locs become the candidates. [Target.Full] tells the caller of Choose
 // whether to look for another.
 //

@@ -146,6 +146,7 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 		t.absences(tagAbsenceEdits, d.Absences)
 	}
 	t.certificates(d.Certificates)
+	t.slots(d.Added)
 	return t.appendTo(dst), nil
 }
 
@@ -174,6 +175,7 @@ func (d *tableReader) delta(text string) (*Delta, error) {
 	delta.Absences = tags.absences
 	delta.SetsAbsences = tags.setsAbsences
 	delta.Certificates = tags.certificates
+	setSlots(delta.Added, tags.slots)
 	if err := d.end(); err != nil {
 		return nil, err
 	}

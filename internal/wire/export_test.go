@@ -160,7 +160,7 @@ func (c *Catalog) Diff(next *Catalog) *Delta {
 // equal compares two offers with the same key.
 func (o *Offer) equal(other *Offer) bool {
 	return o.Signature == other.Signature && o.Doc == other.Doc && o.Idempotent == other.Idempotent &&
-		o.Fingerprint == other.Fingerprint && o.Names == other.Names && o.Input == other.Input
+		o.Fingerprint == other.Fingerprint && o.Names == other.Names && o.Input == other.Input && o.Slots == other.Slots
 }
 
 // Equal lets package cmp compare callers regardless of their cached encoding.

@@ -156,6 +156,7 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 	if rapid.Bool().Draw(t, "authorized") {
 		r.AuthorizedLocs = append([]string{}, rapid.SliceOf(rapid.StringN(1, 200, -1)).Draw(t, "authorized_locs")...)
 		r.RequestedLocs = r.Commands[0].Locs
+		r.VisibleLocs = r.AuthorizedLocs
 	}
 	if r.IsCall() && rapid.Bool().Draw(t, "splices") {
 		r.Splices = splicesOf(t, &r.Commands[0])

@@ -119,6 +119,7 @@ var fewOffers = rapid.Custom(func(t *rapid.T) []wire.Offer {
 		o := wire.Offer{
 			Name: word.Draw(t, "name"), Locs: several(t, "locs", word), Signature: signatures(rapid.OneOf(rapid.Just(""), word)).Draw(t, "signature"),
 			Doc: rapid.OneOf(rapid.Just(""), word).Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
+			Slots: rapid.Uint16().Draw(t, "slots"),
 		}
 		if key := fmt.Sprintf("%q %q", o.Name, o.Locs); !seen[key] {
 			seen[key] = true
@@ -133,6 +134,7 @@ var offers = rapid.Custom(func(t *rapid.T) wire.Offer {
 		Name: names.Draw(t, "name"), Locs: stringLists.Draw(t, "locs"), Signature: signatures(rapid.String()).Draw(t, "signature"),
 		Declared: rapid.Bool().Draw(t, "declared"),
 		Doc:      rapid.String().Draw(t, "doc"), Idempotent: rapid.Bool().Draw(t, "idempotent"),
+		Slots:       rapid.Uint16().Draw(t, "slots"),
 		Fingerprint: rapid.Uint32().Draw(t, "fingerprint"),
 		Names:       rapid.Uint8().Draw(t, "names"),
 		Input:       wire.OfferInput(rapid.Uint16Max(1<<11-1).Draw(t, "input")),

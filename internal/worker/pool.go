@@ -326,6 +326,7 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rp
 // publish updates a group's offer in the registry. Calls may be using the old offer, so it is replaced,
 // not modified.
 func (p *Pool) publish(tx *registry.Tx, g *group) {
+	defer tx.SetSlots(g.name, g.locs, g.slots())
 	before := tx.Get(g.name, g.locs)
 	o, empty := g.describe()
 	if d := o.Declared; d != nil && g.hidesSignature {

@@ -82,6 +82,16 @@ func shardList(c *cell) {
 	c.wantLeftOut(got)
 }
 
+// onlyCallersLocs has nodes with a default preference, which routing adds to a call's locs.
+func onlyCallersLocs(c *cell) {
+	c.ownCluster(mpreg.Config{Prefer: []string{"zone=a"}})
+	p := c.newProbe()
+	_, running := c.startRunning(call("block", p.key), p)
+	if locs := running.host.info(running.ctx).Locs; len(locs) > 0 {
+		c.Errorf("the function sees the locs %q, want none", locs)
+	}
+}
+
 func ownShard(c *cell) {
 	c.wantResult(c.do(graph(atEach("shard", "shard=*"))), shards)
 	c.wantResult(c.do(call("shard")), "")

@@ -92,6 +92,7 @@ var scenarios = []scenario{
 	{"fan-out/failure", mapFails, "A failed element fails the request, and the error names it."},
 	{"fan-out/shard-list", shardList, "The response lists the shard of each result, which is the call's last loc."},
 	{"fan-out/own-shard", ownShard, "A function is told its shard, and only in a fan-out."},
+	{"fan-out/own-locs", onlyCallersLocs, "A function sees no locs that routing has added."},
 	{"fan-out/plain", plainFanOut, "A lone fan-out returns the list of results, also with `--each` and `?each=`."},
 	{"fan-out/require-shards", requireShards, "Fewer shards than required are `unavailable`, not executed."},
 

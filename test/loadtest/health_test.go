@@ -227,3 +227,33 @@ func TestStreamsThatStallEjectTheirProvider(t *testing.T) {
 		}
 	})
 }
+
+// TestReplicasThatBreakTogether checks that the limit on ejection does not keep broken replicas in use.
+func TestReplicasThatBreakTogether(t *testing.T) {
+	testkit.Large(t)
+	for _, replicas := range []int{3, 4} {
+		for _, fault := range []string{"fail", "hang"} {
+			synctest.Test(t, func(t *testing.T) {
+				var broken atomic.Bool
+				c := providers(t, replicas, func(node int) any {
+					return func(ctx context.Context) error {
+						affected := broken.Load() && node <= 2
+						return cmp.Or(sleep(ctx, 20*time.Millisecond+when(affected && fault == "hang", forever)), failIf(affected))
+					}
+				})
+				client := c.Node(0).Server().Client().With(mpreg.Timeout(time.Second))
+				call := func() error {
+					_, err := client.Call(t.Context(), "f")
+					return err
+				}
+				failuresOf(rate, warmUp, call)
+				broken.Store(true)
+				failed, made := failuresOf(rate, window, call)
+				t.Logf("2 of %d replicas %s: %d of %d calls are lost", replicas, fault, failed, made)
+				if failed > made/15 {
+					t.Errorf("lost %d calls, want at most %d", failed, made/15)
+				}
+			})
+		}
+	}
+}

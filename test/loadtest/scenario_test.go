@@ -21,7 +21,7 @@ const (
 	forever    = time.Hour
 )
 
-// A kind is a neighbor or a fault.
+// A kind is a neighbor, a fault or an uneven cluster.
 type kind struct {
 	name   string
 	takes  int                          // providers that the victim cannot count on; for a fault, the first nodes
@@ -31,6 +31,8 @@ type kind struct {
 
 	adjust func(s *scenario)                     // changes a scenario that fits; may be nil
 	judge  func(s *scenario, got score) []string // replaces the comparison with a baseline; may be nil
+
+	uneven *unevenness // if not nil, the kind is a healthy cluster, and no other field but the name applies
 }
 
 func unlimited(s *scenario) bool  { return !s.Limited } // otherwise the neighbor would take the victim's slots
@@ -155,11 +157,12 @@ func hasOneQueue(s *scenario) bool {
 func (s *scenario) capacity() float64 { return float64(s.Providers*s.Cores) / s.Service.Seconds() }
 
 // Without any trouble, the baseline is the reference balancer.
-var kinds = slices.Concat([]kind{{name: "none"}}, neighbors, faults, overloads)
+var kinds = slices.Concat([]kind{{name: "none"}}, neighbors, faults, overloads, unevenClusters)
 
 // A scenario's first nodes are the providers, and its last nodes the coordinators. The two may overlap.
 type scenario struct {
 	victim
+	fleet fleet // replaces the victim in an uneven cluster
 	seed  uint64
 	kinds []kind
 	fault bool // the first kind is one
@@ -178,6 +181,9 @@ type victim struct {
 // generate takes each kind in turn, and adds a neighbor to it in every other round.
 func generate(seed uint64) *scenario {
 	r, i := rand.New(rand.NewPCG(seed, 0)), int(seed)%len(kinds)
+	if u := kinds[i].uneven; u != nil {
+		return &scenario{seed: seed, kinds: kinds[i : i+1], fleet: generateFleet(seed, u)}
+	}
 	s := &scenario{seed: seed, kinds: []kind{kinds[i]}, fault: i > len(neighbors) && kinds[i].judge == nil}
 	for int(seed)/len(kinds)%2 == 1 && i > 0 && kinds[i].judge == nil && len(s.kinds) == 1 {
 		if k := oneOf(r, neighbors...); !s.has(k.name) {

@@ -124,6 +124,9 @@ var (
 
 // shortcomings returns a text for each column in which the victim of s falls short.
 func shortcomings(t *testing.T, s *scenario) []string {
+	if s.kinds[0].uneven != nil {
+		return unevenShortcomings(t, s)
+	}
 	got := run(t, s, true, *useReference)
 	if own := s.kinds[0].judge; own != nil {
 		return own(s, got)
@@ -133,6 +136,7 @@ func shortcomings(t *testing.T, s *scenario) []string {
 
 // TestScoreboard checks that a workload with ample healthy capacity, the victim, does not suffer from its neighbors or from partly
 // broken providers. It runs each scenario twice: disturbed, and as a baseline without the neighbors and the broken providers.
+// It also checks that routing does no harm to healthy clusters; see uneven_test.go.
 //
 // A seed fixes a scenario and its calls, but not the balancer's random choices, so one scenario in forty may fall short. With
 // few seeds that could still fail the test by chance, so there a scenario counts only if it falls short three times in a row.
@@ -187,7 +191,11 @@ func (b *scoreboard) add(s *scenario, texts []string) {
 	}
 	if text != "" {
 		name += when(mixed, " + "+s.kinds[len(s.kinds)-1].name)
-		fmt.Fprintf(&b.details, "\n%d %s: %s\n    %+v", s.seed, name, strings.TrimSuffix(text, "; "), s.victim)
+		var setup any = s.victim
+		if s.kinds[0].uneven != nil {
+			setup = s.fleet
+		}
+		fmt.Fprintf(&b.details, "\n%d %s: %s\n    %+v", s.seed, name, strings.TrimSuffix(text, "; "), setup)
 	}
 }
 

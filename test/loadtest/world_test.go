@@ -140,21 +140,29 @@ func (w *world) provide(t *testing.T, node int) {
 
 // startWorker connects a JSON worker that has half of its node's cores.
 func (w *world) startWorker(t *testing.T, node, worker int) {
-	ws, _, err := (&websocket.Dialer{NetDialContext: w.cluster.Dial}).Dial(w.cluster.Node(node).URL(), nil)
+	cores := make(chan struct{}, w.Cores/2)
+	connectWorker(t, w.cluster, node, w.Functions, when(w.Limited, w.Cores/2), func(ctx context.Context, j job) (result, error) {
+		return w.serveInWorker(call{j, ctx, node, worker}, cores)
+	})
+}
+
+// connectWorker connects a JSON worker that serves the functions f0, f1 and so on, each with the given concurrency limit.
+func connectWorker(t *testing.T, c *mpregtest.Cluster, node, functions, limit int, serve func(context.Context, job) (result, error)) {
+	ws, _, err := (&websocket.Dialer{NetDialContext: c.Dial}).Dial(c.Node(node).URL(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	type object = map[string]any
 	var offers []object
-	for f := range w.Functions {
-		offers = append(offers, object{"fun": fmt.Sprint("f", f), "max_concurrent": when(w.Limited, w.Cores/2)})
+	for f := range functions {
+		offers = append(offers, object{"fun": fmt.Sprint("f", f), "max_concurrent": limit})
 	}
 	_ = ws.WriteJSON(object{"role": "server", "u": "h", "server": object{"what": "HELLO", "offers": offers}})
 	var calls sync.WaitGroup
 	t.Cleanup(func() { ws.Close(); calls.Wait() })
-	cores, writing, cancels := make(chan struct{}, w.Cores/2), make(chan struct{}, 1), map[string]func(){}
+	writing, cancels := make(chan struct{}, 1), map[string]func(){}
 	answer := func(ctx context.Context, u string, j job) {
-		r, err := w.serveInWorker(call{j, ctx, node, worker}, cores)
+		r, err := serve(ctx, j)
 		m := object{"role": "internal-answer", "u": u, "answer": r}
 		if err != nil {
 			m = object{"role": "internal-answer", "u": u, "error": object{"message": err.Error()}}

@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"github.com/mpreg/mpreg/internal/cluster"
+	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
 )
 
@@ -46,7 +47,9 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 		elsewhere.Avoid = preferred // a zone fails as a whole
 	}
 	other, miss := routes.Choose(&elsewhere, tried)
-	standby := (miss != route.Found || !other.Usable()) && (!choice.Usable() || choice.Target.Failing())
+	hasEqual := miss == route.Found && !other.NeedsStandby()
+	failing := !choice.Usable() || choice.Target.Failing()
+	standby := !hasEqual && failing && (!choice.Target.Responds() || p.prefersRegistration(choice, q, preferred))
 	if standby {
 		elsewhere.BestRank = false
 		other, _ = routes.Choose(&elsewhere, tried)
@@ -55,4 +58,14 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 	choice.Sole = choice.Sole && other.Target == nil
 	choice.Standby = standby
 	return choice
+}
+
+// prefersRegistration reports whether the caller prefers a loc of the chosen registration, and not only a resource of its
+// node. Such a caller has accepted registrations with other locs, so even the function's errors may select one.
+func (p *Picker) prefersRegistration(choice cluster.Choice, q *Query, preferred []string) bool {
+	locs, _ := p.cluster.Routes.OfferOf(choice.Target.Node, q.Function, preferred)
+	if choice.Target.Local != nil {
+		locs = registry.OfferOf(choice.Target).Locs
+	}
+	return registry.ContainsAll(locs, q.prefer)
 }

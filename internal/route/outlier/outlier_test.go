@@ -365,21 +365,27 @@ func TestInterruptedStreamCountsIfRivalsFinish(t *testing.T) {
 	}
 }
 
-func TestQueueIsNoHang(t *testing.T) {
-	p := newPair()
-	queue := make([]Call, 20)
-	for i := range queue {
-		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.now)
+func TestNewProviderMayBeSlowButNotHang(t *testing.T) {
+	withNewSubject := func() *pair {
+		p := newPair()
+		p.subject = newProvider()
+		p.subject.Function.Init(p.now, nil)
+		p.calls(50, 200*ms, Succeeded)
+		p.want(t, "while it warms up", Healthy)
+		return p
 	}
-	start := p.now
-	for i := range queue[:15] {
-		p.pass(10 * ms)
-		queue[i].End(p.now, time.Duration(p.now-start), Succeeded)
+	p := withNewSubject()
+	for range 4 {
+		p.begin()
+		p.pass(time.Second)
 	}
-	p.want(t, "while its calls succeed", Healthy)
-	p.pass(40 * ms)
-	p.begin()
-	p.want(t, "once they have stopped", Ejected)
+	p.want(t, "when its calls hang", Ejected)
+
+	p = withNewSubject()
+	p.pass(warmUp)
+	p.warmUp()
+	p.calls(3, 200*ms, Succeeded)
+	p.want(t, "after the warm-up", Ejected)
 }
 
 func TestFailingStaysEjectedBesideSlow(t *testing.T) {

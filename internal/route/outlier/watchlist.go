@@ -55,11 +55,11 @@ func (l *watchlist) expire(now int64) {
 	}
 	next := int64(math.MaxInt64)
 	for id, w := range l.calls {
-		if due := w.call.due(w.due); now > due {
+		if now > w.due {
 			delete(l.calls, id)
-			w.call.blame(now, late)
+			w.call.blameOverdue(now)
 		} else {
-			next = min(next, due)
+			next = min(next, w.due)
 		}
 	}
 	l.checkAt = max(next, now+int64(noise))
