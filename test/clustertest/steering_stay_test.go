@@ -75,7 +75,6 @@ func TestClientKeepsPeersOfFailingRegistry(t *testing.T) {
 			cl.mustCall("work", 0)
 			down.Store(true)
 			testkit.Must(t, c.Node(cl.node()).Stop())
-			testkit.Pass(10 * time.Second)
 			cl.mustCall("work", 0)
 		})
 	}
