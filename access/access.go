@@ -67,5 +67,5 @@ func (f *File) Options(log *slog.Logger) []mpreg.ServerOption {
 	if flaw := f.source.Latest(g.log).flaw; flaw != nil {
 		g.log.Warn("some settings of the access file are not in effect", "err", flaw)
 	}
-	return hook.AccessFileOptions(g).([]mpreg.ServerOption) //nolint:errcheck // package mpreg returns this type
+	return hook.AccessFileOptions(g).([]mpreg.ServerOption) //nolint:forcetypeassert // package mpreg returns this type
 }

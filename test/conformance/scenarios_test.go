@@ -278,6 +278,7 @@ var exclusions = []exclusion{
 		[]string{"go-cbor", "client-for", stubsCaller, "websocket", "http", "cli", "python", "python-blocking", "javascript"},
 		"The scenario is about the Go client's connection, whatever its codec.",
 	},
+	{[]string{"fan-out/own-locs"}, []string{pythonWorker, javascriptWorker}, "They get the same message as the plain worker."},
 	{[]string{"credentials/outage"}, []string{"websocket"}, "The error is the response to the `auth` message, which this caller ignores."},
 	{
 		[]string{"credentials/renewed"},

@@ -122,3 +122,24 @@ func TestStalledZoneAbsorbsNoBurst(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowInputSelectsNoStandby(t *testing.T) {
+	testkit.Large(t)
+	synctest.Test(t, func(t *testing.T) {
+		var standby atomic.Int64
+		c := mpregtest.NewCluster(t, 3, quietNodes)
+		c.Node(1).Server().MustRegister("f", sleep, "small")
+		c.Node(2).Server().MustRegister("f", func(time.Duration) { standby.Add(1) }, "large", "gpu")
+		c.WaitConverged()
+		client := c.Node(0).Server().Client().With(mpreg.Timeout(time.Second))
+		var calls sync.WaitGroup
+		for i := range 1000 {
+			calls.Go(func() { _, _ = client.Call(t.Context(), "f", 20*time.Millisecond+when(i%5 > 0, forever)) })
+			testkit.Pass(10 * time.Millisecond)
+		}
+		calls.Wait()
+		if n := standby.Load(); n > 0 {
+			t.Errorf("the standby ran %d calls, want none while the primary serves valid input", n)
+		}
+	})
+}

@@ -257,3 +257,25 @@ func TestReplicasThatBreakTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestMajorityOfFailingStreamsIsEjected(t *testing.T) {
+	testkit.Large(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := providers(t, 5, func(node int) any {
+			return func(ctx context.Context) iter.Seq2[int, error] {
+				return func(yield func(int, error) bool) {
+					_ = yield(1, sleep(ctx, 10*time.Millisecond)) && yield(2, failIf(node <= 3))
+				}
+			}
+		})
+		failed, made := failuresOf(rate, time.Minute, func() (err error) {
+			for _, failure := range c.Node(0).Server().Client().Stream(t.Context(), "f") {
+				err = failure
+			}
+			return err
+		})
+		if failed > made/4 {
+			t.Errorf("%d of %d streams failed, want far fewer than the 60%% of round robin", failed, made)
+		}
+	})
+}

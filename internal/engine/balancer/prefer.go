@@ -47,9 +47,9 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 		elsewhere.Avoid = preferred // a zone fails as a whole
 	}
 	other, miss := routes.Choose(&elsewhere, tried)
-	hasEqual := miss == route.Found && !other.NeedsStandby()
+	hasEqual := miss == route.Found && !other.NeedsStandby(p.clock)
 	failing := !choice.Usable() || choice.Target.Failing()
-	standby := !hasEqual && failing && (!choice.Target.Responds() || p.prefersRegistration(choice, q, preferred))
+	standby := !hasEqual && failing && (choice.Target.IsDown(p.clock) || p.prefersRegistration(choice, q, preferred))
 	if standby {
 		elsewhere.BestRank = false
 		other, _ = routes.Choose(&elsewhere, tried)

@@ -11,16 +11,12 @@ const (
 
 	// A provider with a higher failure rate than brokenRate is broken, and excuses no other provider.
 	brokenRate = 3.0 / 4
-
-	// A provider that is newer than its peers by minAgeGap may be slow for warmUp, because only calls can fill its caches.
-	minAgeGap = 2 * time.Second
-	warmUp    = 5 * time.Minute
 )
 
 // A Norm is the median behavior of a provider's peers. It bounds ejection: a minority that responds at once or accepts
 // any input does not move the median, and so cannot make the majority look bad. The zero value knows no peers.
 type Norm struct {
-	Duration    time.Duration // 0 if unknown
+	duration    time.Duration // 0 if unknown
 	failureRate float64
 	oldest      int64 // when the first of the peers appeared
 }
@@ -43,16 +39,17 @@ func NormOf(peers []*Function) (n Norm) {
 	if len(durations) > 0 {
 		slices.Sort(durations)
 		slices.Sort(rates)
-		n.Duration = durations[len(durations)/2]
+		n.duration = durations[len(durations)/2]
 		n.failureRate = rates[len(rates)/2]
 	}
 	return n
 }
 
-// isWarmingUp reports whether f has lately joined a provider that appeared at the given time.
-func (f *Function) isWarmingUp(now, olderAddedAt int64) bool {
-	return f.addedAt-olderAddedAt > int64(minAgeGap) && now-f.addedAt < int64(warmUp)
+// Including returns n with a duration of at least that of f, for a function that n has left out.
+func (n Norm) Including(f *Function) Norm {
+	n.duration = max(n.duration, f.Usual())
+	return n
 }
 
 // Outpaces reports whether f is several times as fast as its peers.
-func (f *Function) Outpaces(n Norm) bool { return f.Usual() > 0 && slowFactor*f.Usual() < n.Duration }
+func (f *Function) Outpaces(n Norm) bool { return f.Usual() > 0 && slowFactor*f.Usual() < n.duration }

@@ -383,6 +383,7 @@ func TestNewProviderMayBeSlowButNotHang(t *testing.T) {
 
 	p = withNewSubject()
 	p.pass(warmUp)
+	p.calls(warmUpCalls, 10*ms, Succeeded)
 	p.warmUp()
 	p.calls(3, 200*ms, Succeeded)
 	p.want(t, "after the warm-up", Ejected)
@@ -394,5 +395,25 @@ func TestFailingStaysEjectedBesideSlow(t *testing.T) {
 	p.swapped(func() { p.calls(50, time.Second, Succeeded) })
 	if p.standing() == Healthy {
 		t.Error("it is back")
+	}
+}
+
+func TestSlowProviderGetsOneMoreWarmUp(t *testing.T) {
+	p := newPair()
+	callsIn := func(d time.Duration) (calls int) {
+		for end := p.now + int64(d); p.now < end; calls++ {
+			p.awaitProbe()
+			p.calls(1, 200*ms, Succeeded)
+		}
+		return calls
+	}
+	if got := callsIn(rewarmAfter); got > 15 {
+		t.Errorf("at first it had %d calls, want only probes", got)
+	}
+	if got := callsIn(warmUp + time.Minute); got < 1000 {
+		t.Errorf("then it had %d calls, want a warm-up", got)
+	}
+	if got := callsIn(2 * warmUp); got > 60 {
+		t.Errorf("after the warm-up it had %d calls, want only probes", got)
 	}
 }
