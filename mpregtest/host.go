@@ -116,7 +116,12 @@ func (h *host) freeze(frozen bool) {
 
 // cut permanently breaks all connections of the host.
 func (h *host) cut() {
-	h.network.change(func() { h.dead = true }) // this also fails its pending dials
+	// Traffic is held until every connection is cut. Otherwise the dying node could notice the loss of one peer, and
+	// report that peer as suspect to another.
+	h.network.change(func() {
+		h.dead = true // this also fails its pending dials
+		h.frozen = true
+	})
 	for _, c := range h.open() {
 		c.cut()
 	}
