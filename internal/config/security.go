@@ -172,8 +172,6 @@ func (o *ServerOptions) ignoredVariables(c *Config, env environment) (warnings [
 		check(EnvVar("TLSClientCA"), o.VerifiesClientCerts(), ignored+"the node requires no client certificate", readEnv)
 	}
 	check(variableAccess, o.AccessFile != nil, ignored+"its rules are not enforced", "load it with package access")
-	check(envPrefix+"TOKEN", o.requiresToken(), "only applies to clients, so this node requires no token",
-		"set MPREG_TOKEN_FILE to require one")
 	return warnings
 }
 

@@ -24,7 +24,6 @@ func TestSecurityWarnings(t *testing.T) {
 	settings["wss mount"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithMount("wss://localhost")}}
 	settings["access rules"] = protectiveSetting{options: settings["access file"].options[1:]}
 	settings["no authenticator"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithAuthenticator(nil)}}
-	settings["MPREG_TOKEN"] = protectiveSetting{variable: "MPREG_TOKEN"}
 	settings["MPREG_TLS_CA"] = protectiveSetting{variable: "MPREG_TLS_CA"}
 	settings["TLS callback"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithTLS(&tls.Config{
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, errors.New("not called") },
@@ -39,7 +38,6 @@ func TestSecurityWarnings(t *testing.T) {
 		"MPREG_ACCESS, WithEntryAuthorizer":             "MPREG_ACCESS is ignored",
 		"MPREG_TOKEN_FILE, WithToken":                   "MPREG_TOKEN_FILE is ignored",
 		"TLS callback, TokenFromFile":                   "WithTLS has GetConfigForClient",
-		"MPREG_TOKEN":                                   "MPREG_TOKEN only applies to clients",
 		"MPREG_TLS_CA":                                  "MPREG_TLS_CA is ignored",
 		"WithTLS with unused CAs":                       "WithTLS has ClientCAs",
 		"mutual WithTLS, wss mount":                     "WithTLS requires client certificates",
@@ -50,9 +48,9 @@ func TestSecurityWarnings(t *testing.T) {
 		"Config.TLSClientCA, Config.TokenFile, MPREG_TOKEN_FILE, MPREG_TLS_CERT, MPREG_TLS_CLIENT_CA":    "",
 		"WithToken, WithAuthenticator, WithAuthorizer, WithEntryAuthorizer, lenient WithDrainAuthorizer": "",
 		"Config.TokenFile, access file, MPREG_ACCESS, WithEntryAuthorizer, WithAuthorizer":               "",
-		"access rules, WithAuthenticator":                                               "",
-		"no authenticator, WithAuthenticator":                                           "",
-		"TokenFromFile, TLSFromFiles for dialing, MPREG_TLS_CA, MPREG_TOKEN, wss mount": "",
+		"access rules, WithAuthenticator":                                  "",
+		"no authenticator, WithAuthenticator":                              "",
+		"TokenFromFile, TLSFromFiles for dialing, MPREG_TLS_CA, wss mount": "",
 	} {
 		t.Run(list, func(t *testing.T) {
 			check := func(source, got string) {
