@@ -44,8 +44,10 @@
 //
 // # Performance
 //
-// With a thousand nodes, a cached choice takes about 50 ns, mostly CPU cache misses and
-// one random number. The route cache holds 16 lists of up to four locs per function.
+// With a thousand nodes, a cached choice takes up to about a microsecond, most of it to
+// compare the target with eight others; see BenchmarkChoose.
+//
+// The route cache holds 16 lists of up to four locs per function.
 // Other queries search the table in under a microsecond, however many offers there are.
 // The exception is a combination of locs that are each common but rarely occur together,
 // which takes one step per 64 offers. Neither path allocates. The cost of a delta depends
