@@ -97,7 +97,8 @@ func TestJSONFromCBORStopsAtTheLimit(t *testing.T) {
 		if convert(size - 1); !errors.Is(err, cborext.ErrTooLarge) {
 			t.Errorf("%s: with one byte less: %v", name, err)
 		}
-		if allocated = convert(1000); !errors.Is(err, cborext.ErrTooLarge) || allocated > len(data) {
+		allocated = min(convert(1000), convert(1000), convert(1000)) // one run may find the pool of buffers empty
+		if !errors.Is(err, cborext.ErrTooLarge) || allocated > len(data) {
 			t.Errorf("%s: a limit of 1000 bytes allocates %d; error %v", name, allocated, err)
 		}
 	}
