@@ -389,6 +389,23 @@ func TestNewProviderMayBeSlowButNotHang(t *testing.T) {
 	p.want(t, "after the warm-up", Ejected)
 }
 
+func TestQueueIsNoHang(t *testing.T) {
+	p := newPair()
+	queue := make([]Call, 20)
+	for i := range queue {
+		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.now)
+	}
+	start := p.now
+	for i := range queue[:15] {
+		p.pass(10 * ms)
+		queue[i].End(p.now, time.Duration(p.now-start), Succeeded)
+	}
+	p.want(t, "while its calls succeed", Healthy)
+	p.pass(40 * ms)
+	p.begin()
+	p.want(t, "once they have stopped", Ejected)
+}
+
 func TestFailingStaysEjectedBesideSlow(t *testing.T) {
 	p := newPair()
 	p.calls(3, 0, Failed)

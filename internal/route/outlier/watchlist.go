@@ -55,11 +55,11 @@ func (l *watchlist) expire(now int64) {
 	}
 	next := int64(math.MaxInt64)
 	for id, w := range l.calls {
-		if now > w.due {
+		if due := w.call.due(w.due); now > due {
 			delete(l.calls, id)
 			w.call.blameOverdue(now)
 		} else {
-			next = min(next, w.due)
+			next = min(next, due)
 		}
 	}
 	l.checkAt = max(next, now+int64(noise))
