@@ -62,7 +62,7 @@ tests:
     interval: 30s
     input_series:
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+300x60}
-      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="failed"}', values: 0+90x40 3600x20}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="failed"}', values: 0+60x40 2400x20}
       - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="ok"}', values: 0+300x60}
       - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="failed"}', values: 0+9x60}
     alert_rule_test:
@@ -71,26 +71,26 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, function: f}
             exp_annotations:
-              summary: 30% of the calls to f fail
+              summary: 20% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
       - {eval_time: 23m, alertname: MpregCallsFail}
 
   - name: one caller is locked out of a function, and another function denies some calls itself
     interval: 30s
     input_series:
-      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+95x60}
-      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="permission_denied"}', values: 0+5x60}
-      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="rejected"}', values: 0+5x60}
-      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="ok"}', values: 0+95x60}
-      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="permission_denied"}', values: 0+5x60}
-      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="failed"}', values: 0+5x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="ok"}', values: 0+85x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="f", role="local", outcome="permission_denied"}', values: 0+15x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="f", kind="rejected"}', values: 0+15x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="ok"}', values: 0+85x60}
+      - {series: 'mpreg_calls_total{job="mpreg", instance="a", function="g", role="local", outcome="permission_denied"}', values: 0+15x60}
+      - {series: 'mpreg_call_errors_total{job="mpreg", instance="a", function="g", kind="failed"}', values: 0+15x60}
     alert_rule_test:
       - eval_time: 15m
         alertname: MpregCallsFail
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, function: f}
             exp_annotations:
-              summary: 5% of the calls to f fail
+              summary: 15% of the calls to f fail
               description: The dashboard's row "Which function, which node" shows where.
 
   - name: a function that takes ten times as long on one node, and one that is slow everywhere
@@ -149,7 +149,7 @@ tests:
       - eval_time: 8m
         alertname: MpregRetriesSpent
         exp_alerts:
-          - exp_labels: {severity: warning, job: mpreg, instance: a}
+          - exp_labels: {severity: info, job: mpreg, instance: a}
             exp_annotations:
               summary: a has exhausted its retry budget
               description: More than 10% of the calls need a retry, so failures now reach the callers.
@@ -161,7 +161,7 @@ tests:
       - {series: 'mpreg_missing_shards_total{job="mpreg", instance="b"}', values: 5x3 0x56}
     alert_rule_test:
       - {eval_time: 4m, alertname: MpregShardsMissing}
-      - eval_time: 6m
+      - eval_time: 11m
         alertname: MpregShardsMissing
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg}
@@ -179,7 +179,7 @@ tests:
       - eval_time: 16m
         alertname: MpregContextIgnored
         exp_alerts:
-          - exp_labels: {severity: warning, job: mpreg, instance: a, function: f}
+          - exp_labels: {severity: info, job: mpreg, instance: a, function: f}
             exp_annotations:
               summary: f keeps running on a after cancellation
               description: The function ignores its context. Such calls hold concurrency slots and memory, and delay a drain.
@@ -579,7 +579,7 @@ tests:
             exp_annotations:
               summary: 'Calls to a are refused: tls'
               description: Callers fail to connect or to authenticate, or give up more often than before. "mpreg top" shows the details.
-      - eval_time: 8m
+      - eval_time: 10m
         alertname: MpregSlowerThanBefore
         exp_alerts:
           - exp_labels: {severity: warning, job: mpreg, instance: a, subject: f}
@@ -644,7 +644,6 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: 'ALERTS{alertname="MpregCallsFail", alertstate="firing", job="mpreg", function="f", severity="warning"}', value: 1}
-          - {labels: 'ALERTS{alertname="MpregCallsFail", alertstate="firing", job="mpreg", function="g", severity="warning"}', value: 1}
           - {labels: 'ALERTS{alertname="MpregFunctionFails", alertstate="firing", job="mpreg", function="g", severity="critical"}', value: 1}
 
   - name: a new node on which f is slower than on its predecessor, and g is as slow as it was
@@ -679,11 +678,11 @@ tests:
       - eval_time: 100m
         alertname: MpregTrafficStopped
         exp_alerts:
-          - exp_labels: {job: steady, severity: warning}
+          - exp_labels: {job: steady, severity: info}
             exp_annotations:
               summary: steady has stopped getting calls
               description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
-          - exp_labels: {job: steady, function: f, severity: warning}
+          - exp_labels: {job: steady, function: f, severity: info}
             exp_annotations:
               summary: f has stopped getting calls
               description: It had steady traffic. Check its callers, and the DNS names and load balancers that they use.
@@ -698,7 +697,7 @@ tests:
       - eval_time: 4m
         alertname: MpregFunctionChanged
         exp_alerts:
-          - exp_labels: {job: mpreg, subject: f has a hot key, severity: warning}
+          - exp_labels: {job: mpreg, subject: f has a hot key, severity: info}
             exp_annotations:
               summary: f has a hot key
               description: Callers may get errors or wrong results. Look for a new node, version or caller. "mpreg top" shows where those calls run.

@@ -8,6 +8,7 @@ import (
 	"log"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -197,5 +198,44 @@ func TestAlertsAreTested(t *testing.T) {
 		if !strings.Contains(restart, "series: '"+metric+"{") {
 			t.Errorf("the rolling restart has no series of %s", metric)
 		}
+	}
+}
+
+// TestOwnObjectives evaluates the rules of the monitoring guide on a function that is healthy for 20 minutes, then misses its
+// objectives, and then gets no calls.
+func TestOwnObjectives(t *testing.T) {
+	t.Parallel()
+	_, rules, _ := strings.Cut(readFile(t, "../docs/operations/monitoring.md"), "```yaml\ngroups:")
+	rules, _, _ = strings.Cut(rules, "```")
+	const test = `rule_files: [rules.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="ok"}', values: 0+90x40}
+      - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="2101"}', values: 0+10x40}
+      - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="failed"}', values: 0x20 1+1x19}
+      - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="1"}', values: 0+100x20 2090+90x19}
+      - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="4"}', values: 0+100x40}
+      - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="+Inf"}', values: 0+100x40}
+    promql_expr_test: [{expr: ALERTS, eval_time: 20m, exp_samples: []}]
+    alert_rule_test:
+      - {eval_time: 40m, alertname: CheckoutSlow, exp_alerts: [{}]}
+      - {eval_time: 40m, alertname: CheckoutFails, exp_alerts: [{}]}
+      - {eval_time: 65m, alertname: CheckoutIdle, exp_alerts: [{}]}
+`
+	cmd := exec.CommandContext(t.Context(), tool(t, "promtool"), "test", "rules", "test.yml")
+	cmd.Dir = t.TempDir()
+	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "rules.yml"), []byte("groups:"+rules), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "test.yml"), []byte(test), 0o600))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+// TestLegendsHaveCalcs checks for a field that Grafana's Go SDK requires when it parses strictly.
+func TestLegendsHaveCalcs(t *testing.T) {
+	text := readFile(t, "mpreg.json")
+	if got, want := strings.Count(text, `"calcs":`), strings.Count(text, `"legend":`); got != want {
+		t.Errorf("got %d legends with calcs, want %d", got, want)
 	}
 }

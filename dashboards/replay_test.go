@@ -57,7 +57,7 @@ func TestReplay(t *testing.T) {
 				r = record(t)
 				r.pass(time.Minute)
 				test.events(r)
-				r.pass(6 * time.Minute) // longer than most alerts wait
+				r.pass(11 * time.Minute) // longer than any alert waits
 			})
 			file := filepath.Join(t.TempDir(), "test.yml")
 			testkit.Must(t, os.WriteFile(file, r.ruleTest(t, test.want), 0o600))

@@ -28,9 +28,9 @@ func rule(t *testing.T, name string) string {
 func TestThresholds(t *testing.T) {
 	crashes, minutes := diagnosis.CrashLoopCrashes, diagnosis.CrashLoopWindow.Minutes()
 	for name, parts := range map[string][]string{
-		"MpregCallsFail":              {fmt.Sprintf(">= %v ", diagnosis.ErrorShare), fmt.Sprintf("> %v ", diagnosis.ApplicationErrorShare), "severity: warning"},
-		"MpregFunctionFails":          {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare), "severity: critical"},
-		"MpregFunctionFailsOnOneNode": {fmt.Sprintf(">= %v ", diagnosis.CriticalErrorShare)},
+		"MpregCallsFail":              {fmt.Sprintf(">= %v ", health.FaultThreshold.Ratio), fmt.Sprintf("> %v ", health.ErrorThreshold.Ratio), "severity: warning"},
+		"MpregFunctionFails":          {fmt.Sprintf(">= %v ", health.CriticalThreshold.Ratio), "severity: critical"},
+		"MpregFunctionFailsOnOneNode": {fmt.Sprintf(">= %v ", health.CriticalThreshold.Ratio)},
 		"MpregFunctionSlowOnOneNode": {
 			fmt.Sprintf(" %v * mpreg:call_duration_seconds:min_median5m", health.SlowFactor),
 			fmt.Sprintf(" %v + mpreg:call_duration_seconds:min_median5m", health.SlowMargin.Seconds()),

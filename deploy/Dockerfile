@@ -1,7 +1,7 @@
 # An image that contains only a static binary and root certificates. Build it from the repository root:
 #
 #   CGO_ENABLED=0 go build -tags validator_novalidatefn -trimpath -ldflags=-s -o deploy/mpreg ./cmd/mpreg
-#   docker build -t mpreg deploy
+#   docker build -t mpreg -t mpreg:local deploy
 #
 # "mpreg cert" and "mpreg token" write files that only their owner can read, so give the image's group a copy:
 #

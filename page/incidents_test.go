@@ -77,6 +77,7 @@ func TestIncidents(t *testing.T) {
 	b := openBrowser(t)
 	c := startSecuredCluster(t)
 	startIncidents(t, c)
+	<-time.After(time.Minute) // a shorter slowdown or hang is not a problem
 	url := "https" + strings.TrimPrefix(c.url, "wss") + "/"
 	b.do("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil) // the browser does not know the test's CA
 	b.size(1280, 1040, "light")
@@ -93,10 +94,10 @@ func TestIncidents(t *testing.T) {
 			{"#providers tbody tr:first-child", "node-b failing"}, {"#errors .message + td + td", traceID},
 			{"#errors td.node", "node-b"}, {"#errors td.message", priceError},
 		}},
-		{"search is slow at shard=41 on node-c", "at its other locs", "", [][2]string{
+		{"search is slower than before at shard=41 on node-c", "Its median is", "", [][2]string{
 			{"#path", "shard=41"}, {"#providers tbody", "node-c slow"}, {"#providers tbody", "MiB"},
 		}},
-		{"reports.export may be hung on node-c", "8 calls running there, the oldest for", "", [][2]string{
+		{"reports.export may be hung on node-c", "8 calls running, the oldest for", "", [][2]string{
 			{"#summary", "8 oldest"}, {"#providers tbody", "node-c long-running"},
 		}},
 	}

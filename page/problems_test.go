@@ -29,10 +29,19 @@ func TestProblems(t *testing.T) {
 				start("a", [{name: "pay", locs: [], errors: 30, rejected: 20}], {errors: [rejected("b"), rejected("c"), error("pay", 1003, "card refused", "b", 1)]});
 				start("b", [{name: "pay", locs: [], took: took(10, 20), failed: 10}]);
 				start("c", [{name: "pay", locs: [], took: took(10, 20)}]);`)
-			b.await(currentProblems, "pay fails on b; pay rejects calls")
+			b.await(currentProblems, "pay fails on b")
 			b.expect(problem("fails on", "code"), "card refused")
-			b.expect(problem("rejects", "code"), "want 1 argument")
 			b.script(`nodes.a.growth = []; nodes.b.growth[0].failed = 0;`)
+			b.await(currentProblems, "")
+		},
+		"a dependency that fails after its caller": func(b *browser) {
+			b.script(`const failing = (name) => ({name, locs: [], took: took(20), failed: 20, errors: 20});
+				start("a", [failing("checkout")]);`)
+			b.await(currentProblems, "checkout fails on a")
+			b.script(`start("b", [{name: "stock", locs: [], took: took(20), failed: 20, errors: 20, callers: ["checkout"]}]);`)
+			b.await(`document.querySelector("#problems li:first-child + li.effect a")?.textContent`, "checkout fails on a")
+			b.sees("#alarm", "1 problem")
+			b.script(`nodes.a.growth = []; nodes.b.growth = [];`)
 			b.await(currentProblems, "")
 		},
 		"a worker that crashed": func(b *browser) {
@@ -45,7 +54,7 @@ func TestProblems(t *testing.T) {
 		},
 		"unknown names": func(b *browser) {
 			b.script(defineError + `const junk = ["j1", "j2", "j3", "j4", "j5"];
-				start("a", [{name: "pay", locs: [], took: took(20), failed: 6, errors: 6},
+				start("a", [{name: "pay", locs: [], took: took(20), failed: 16, errors: 16},
 					...["", ...junk].map((name) => ({name, locs: [], errors: 2, unroutable: 2}))], {
 					errors: [...junk.map((name, i) => error(name, 1001, name, "a", 5 - i)),
 						error("pay", 1003, "first", "a", 9), error("pay", 1003, "second", "a", 8), error("pay", 1003, "repeated", "a", 10, 7)]});`)
@@ -53,7 +62,7 @@ func TestProblems(t *testing.T) {
 			b.await(problem("unknown", "p"), "6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.")
 			b.expect(problem("unknown", "code"), "j5")
 			b.expect(errorMessages, "repeated; second; first; j5; j4; j3; j2; j1")
-			b.script(`nodes.a.growth = [{name: "j1", locs: [], errors: 2, unroutable: 2}];`)
+			b.script(`nodes.a.growth = [{name: "j1", locs: [], errors: 6, unroutable: 6}];`)
 			b.await(currentProblems, "j1 is unknown")
 			b.script(`nodes.a.growth = [];`)
 			b.await(currentProblems, "")

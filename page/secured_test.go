@@ -13,11 +13,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/page"
 )
@@ -141,11 +143,14 @@ func registerFaulty(s *mpreg.Server, spec nodeSpec) error {
 	work := func(usual time.Duration) { <-time.After(usual/2 + rand.N(usual)) }
 	var errs []error
 	for _, shard := range spec.Shards {
-		usual := 4 * time.Millisecond
-		if shard == slowShard {
-			usual = 600 * time.Millisecond
-		}
-		search := mpreg.Func(func(query string) int { work(usual); return len(query) }, mpreg.Doc("Counts the matches in one shard."))
+		var slowdown onset
+		search := mpreg.Func(func(query string) int {
+			if shard == slowShard && slowdown.begun() {
+				work(600 * time.Millisecond)
+			}
+			work(4 * time.Millisecond)
+			return len(query)
+		}, mpreg.Doc("Counts the matches in one shard."))
 		errs = append(errs, s.Register("search", search, fmt.Sprint("shard=", shard)))
 	}
 	if spec.Config.Name == "node-d" {
@@ -159,7 +164,26 @@ func registerFaulty(s *mpreg.Server, spec nodeSpec) error {
 			return 2.5, nil
 		}, mpreg.Doc("Returns the price of an article."))))
 	if spec.Config.Name == "node-c" {
-		errs = append(errs, s.Register("reports.export", func(ctx context.Context) { <-ctx.Done() }))
+		var hang onset
+		errs = append(errs, s.Register("reports.export", func(ctx context.Context) {
+			if hang.begun() {
+				<-ctx.Done()
+			}
+		}))
 	}
 	return errors.Join(errs...)
+}
+
+// An onset delays a function's incident until the node has sampled enough healthy calls to compare with.
+type onset struct {
+	calls atomic.Int64
+	due   atomic.Bool
+}
+
+// begun must be called once for each call.
+func (o *onset) begun() bool {
+	if o.calls.Add(1) == 2*health.MinBaseline {
+		time.AfterFunc(6*time.Second, func() { o.due.Store(true) })
+	}
+	return o.due.Load()
 }

@@ -77,7 +77,7 @@ func (c *doctorCommand) Run(ctx context.Context, std stdio) error {
 		patient.URL = strings.TrimSpace(text)
 		d := checkup{URL: patient.URL, Steps: patient.run(ctx)}
 		if !d.failed() {
-			clusters.addProblems(ctx, &patient.target, &d)
+			clusters.addProblems(ctx, &patient, &d)
 		}
 		all = append(all, d)
 		if ctx.Err() != nil {
@@ -146,6 +146,7 @@ type examination struct {
 	url   *url.URL
 	steps []finding
 
+	clusterID   string // empty if the caller may not read the node's status
 	nodeVersion string // of the library; empty if the node is old, or the caller may not read its status
 }
 
@@ -301,6 +302,7 @@ func (x *examination) logIn(ctx context.Context) (found, do string, err error) {
 		}
 		return "", do, err
 	}
+	x.clusterID = s.Cluster
 	x.nodeVersion = s.MpregVersion
 	if s.State == "draining" {
 		do = "the node is shutting down; use another node"

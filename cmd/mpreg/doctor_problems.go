@@ -1,9 +1,8 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"maps"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -22,54 +21,76 @@ const (
 	doctorSamples  = 11
 )
 
-// surveyedClusters remembers the clusters whose problems are listed. The zero value has none.
-type surveyedClusters struct {
-	firstURL string
-	members  []string // IDs of the live ones
+// A surveyedCluster is a cluster whose problems are listed under one of its URLs.
+type surveyedCluster struct {
+	url     string
+	id      string         // empty if the caller may not read it
+	members []mpreg.Member // the live ones
 }
 
-// addProblems samples the cluster behind the URL, unless an earlier URL has led to it.
-func (c *surveyedClusters) addProblems(ctx context.Context, t *target, d *checkup) {
-	var err error
-	d.Problems, err = c.findProblems(ctx, t)
+// surveyedClusters remembers the clusters that earlier URLs have led to.
+type surveyedClusters []surveyedCluster
+
+// addProblems samples the cluster behind the examined URL, unless an earlier URL has led to it.
+func (c *surveyedClusters) addProblems(ctx context.Context, x *examination, d *checkup) {
+	err := c.survey(ctx, x, d)
 	if denied(err, "mpreg.peers") {
 		d.ProblemsMissing = "this caller may not call mpreg.peers"
 	} else if err != nil {
 		d.ProblemsMissing = strings.TrimPrefix(err.Error(), "mpreg: ")
-		*c = surveyedClusters{} // so that the next URL is tried
 	}
 }
 
-func (c *surveyedClusters) findProblems(ctx context.Context, t *target) ([]overview.Problem, error) {
-	client, err := t.client()
+func (c *surveyedClusters) survey(ctx context.Context, x *examination, d *checkup) error {
+	client, err := x.client()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer client.Close()
-	separate := c.addMembers(ctx, client.With(mpreg.Timeout(t.limit())))
-	if c.firstURL != "" && !separate {
-		return nil, nil
+	members, _ := mpreg.Call[[]mpreg.Member](ctx, client.With(mpreg.Timeout(x.limit())), "mpreg.peers") // the survey reports an error
+	members = slices.DeleteFunc(members, func(m mpreg.Member) bool { return m.State != mpreg.MemberAlive })
+	cluster := surveyedCluster{maskURLs(x.URL), x.clusterID, members}
+	if slices.ContainsFunc(*c, cluster.mayEqual) {
+		return nil
 	}
-	c.firstURL = cmp.Or(c.firstURL, t.URL)
-	problems, err := observe(ctx, &survey.Survey{Client: client, Timeout: t.limit(), Node: t.Node})
-	if separate {
-		title := t.URL + " is not in the cluster of " + c.firstURL
-		const detail = "Callers get different data from the two. Compare their cluster IDs and seeds."
-		problems = append(problems, overview.Problem{Kind: health.Down, Severity: "critical", Title: title, Detail: detail, Text: title + ". " + detail})
+	d.Problems, err = observe(ctx, &survey.Survey{Client: client, Timeout: x.limit(), Node: x.Node})
+	if len(*c) > 0 {
+		cluster.reportSeparateFrom((*c)[0], d)
 	}
-	return problems, err
+	if err == nil || denied(err, "mpreg.peers") { // otherwise the next URL is tried
+		*c = append(*c, cluster)
+	}
+	return err
 }
 
-// addMembers reports whether the client's cluster shares no live member with the earlier ones.
-func (c *surveyedClusters) addMembers(ctx context.Context, client *mpreg.Client) (separate bool) {
-	members, _ := mpreg.Call[[]mpreg.Member](ctx, client, "mpreg.peers") // the survey reports an error
-	members = slices.DeleteFunc(members, func(m mpreg.Member) bool { return m.State != mpreg.MemberAlive })
-	separate = len(members) > 0 && len(c.members) > 0
-	for i := range members {
-		separate = separate && !slices.Contains(c.members, members[i].ID)
-		c.members = append(c.members, members[i].ID)
+// mayEqual reports whether two clusters share a member, or the members of one are unknown.
+func (c surveyedCluster) mayEqual(other surveyedCluster) bool {
+	isShared := func(m mpreg.Member) bool {
+		return slices.ContainsFunc(other.members, func(o mpreg.Member) bool { return o.ID == m.ID })
 	}
-	return separate
+	return len(c.members) == 0 || len(other.members) == 0 || slices.ContainsFunc(c.members, isShared)
+}
+
+// reportSeparateFrom adds the problem to d. Clusters with one ID are probably meant to be one, so it also adds the remedy.
+func (c surveyedCluster) reportSeparateFrom(first surveyedCluster, d *checkup) {
+	title := c.url + " is not in the cluster of " + first.url
+	detail := fmt.Sprintf("Callers get different data from the two. This one has %s, and the other has %s.", c.names(), first.names())
+	d.Problems = slices.Insert(d.Problems, 0, overview.Problem{Kind: health.Down, Severity: "critical", Title: title, Detail: detail, Text: title + ". " + detail})
+	if c.id != "" && c.id == first.id {
+		d.Steps = append(d.Steps, finding{
+			Step: "peers", OK: true,
+			Found: fmt.Sprintf("two separate clusters have the ID %q", c.id),
+			Do:    "list nodes of both in MPREG_PEERS, and check the network between them; or give each its own MPREG_CLUSTER_ID",
+		})
+	}
+}
+
+func (c surveyedCluster) names() string {
+	var names []string
+	for i := range c.members {
+		names = append(names, c.members[i].Name)
+	}
+	return health.Abbreviate(names)
 }
 
 // observe samples a cluster for as short a time as shows its problems.
@@ -82,7 +103,8 @@ func observe(ctx context.Context, s *survey.Survey) ([]overview.Problem, error) 
 		// A node that does not respond makes each sample take a timeout. It is listed once it has failed twice.
 		stalled := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures > 1 })
 		doubtful := slices.ContainsFunc(sample.Nodes, func(n diagnosis.Node) bool { return n.Failures == 1 })
-		if taken == doctorSamples || taken > 1 && (stalled || !doubtful && !needsMoreCalls(sample)) {
+		conclusive := stalled || (!doubtful && !slices.ContainsFunc(sample.Nodes, needsMoreCalls))
+		if taken == doctorSamples || (taken > 1 && conclusive) {
 			return overview.ProblemsOf(sample), nil
 		}
 		if !tick(ctx, time.After(doctorInterval)) {
@@ -91,28 +113,14 @@ func observe(ctx context.Context, s *survey.Survey) ([]overview.Problem, error) 
 	}
 }
 
-// needsMoreCalls reports whether a function has had errors, and too few calls in the sample to tell how badly it fails.
-func needsMoreCalls(sample *diagnosis.Sample) bool {
-	const enoughCalls = 50
-	calls := make(map[string]int64) // of the functions that have had errors
-	for i := range sample.Nodes {
-		for k := range sample.Nodes[i].Activity {
-			if a := &sample.Nodes[i].Activity[k]; a.Errors+a.Failed > 0 {
-				calls[a.Name] = 0
-			}
-		}
-	}
-	for i := range sample.Nodes {
-		for k := range sample.Nodes[i].Increase {
-			a := &sample.Nodes[i].Increase[k]
-			if n, hadErrors := calls[a.Name]; hadErrors {
-				calls[a.Name] = n + max(health.Histogram(a.Took).Count(), a.Errors)
-			}
-		}
-	}
-	maps.DeleteFunc(calls, func(_ string, n int64) bool { return n >= enoughCalls })
-	return len(calls) > 0
+// needsMoreCalls reports whether an older node has had errors. Such a node does not report its recent calls, so doctor must
+// watch some to find out how badly a function fails.
+func needsMoreCalls(n diagnosis.Node) bool {
+	return slices.ContainsFunc(n.Activity, func(a mpreg.Activity) bool { return a.Recent == nil && a.Errors+a.Failed > 0 })
 }
+
+// severityMarks has the first column of each severity. A recent error is no warning, as in the web UI.
+var severityMarks = map[string]string{"critical": "  CRIT", "warning": "  warn", "recent": "  note"}
 
 // problemLines returns the problems in the columns of the steps.
 func (d *checkup) problemLines() (lines [][]string) {
@@ -124,13 +132,11 @@ func (d *checkup) problemLines() (lines [][]string) {
 	}
 	for i := range d.Problems {
 		p := &d.Problems[i]
-		mark := "  warn"
-		if p.Severity == "critical" {
-			mark = "  CRIT"
-		}
-		lines = append(lines, []string{mark, "cluster", p.Severity + ": " + screen.Printable(p.Title)}, []string{"", "", screen.Printable(p.Detail)})
+		lines = append(lines,
+			[]string{severityMarks[p.Severity], "cluster", p.Indent() + p.Severity + ": " + screen.Printable(p.Title)},
+			[]string{"", "", p.Indent() + screen.Printable(p.Detail)})
 		if p.Message != "" {
-			lines = append(lines, []string{"", "", screen.Printable(p.Message)})
+			lines = append(lines, []string{"", "", p.Indent() + screen.Printable(p.Message)})
 		}
 	}
 	return lines

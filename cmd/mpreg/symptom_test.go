@@ -25,7 +25,7 @@ func TestDoctorListsProblems(t *testing.T) {
 	}
 	doctor(`ok +cluster +no problems found\n$`)
 	execute(t.Context(), "", "call", "--url", url, "pay")
-	doctor(`warn +cluster +recent: pay had errors\n +The latest was .*\n +card\\x1b refused\n$`)
+	doctor(`note +cluster +recent: pay had errors\n +The latest was .*\n +card\\x1b refused\n$`)
 	if got := execute(t.Context(), "", "doctor", "--url", url, "--fail-on", "warning"); got.status != exitOK {
 		t.Errorf("an earlier error fails a script: %+v", got)
 	}
@@ -54,6 +54,9 @@ func TestDoctorFindsSeparateClusters(t *testing.T) {
 		got := execute(t.Context(), "", "doctor", "--url", first+","+url)
 		if got.status != exitOK || strings.Contains(got.out, url+" is not in the cluster of "+first) != separate {
 			t.Errorf("%+v, want separate clusters: %v", got, separate)
+		}
+		if strings.Contains(got.out, "two separate clusters have the ID") != separate {
+			t.Errorf("%+v, want a warning about the shared ID: %v", got, separate)
 		}
 	}
 }

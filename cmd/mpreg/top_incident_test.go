@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/overview"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -112,21 +114,24 @@ func TestTopShowsDeadShards(t *testing.T) {
 		in.wantScreen(in.top("ops", ""), `5 alive · 64 calls/s, 0 errors/s .*\n\nNODE `)
 		in.Node(1).Kill()
 		<-time.After(20 * time.Second)
-		const cause = `^critical: search has no provider at shard=0, shard=1, shard=2 and 13 more\n  Last provider: node-1 died \d+ s ago. 16 calls/s fail.`
+		const cause = `^  \| critical: search has no provider at shard=0, shard=1, shard=2 and 13 more\n  \|   Last provider: node-1 died \d+ s ago. 1\d calls/s fail.`
 		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause, `^critical: Node node-1 is dead`)
 		in.wantScreen(in.top("monitor", "search"), cause, `^shard=0 +no provider +1.0 +1.0 `)
 	})
 }
 
 func TestTopShowsSlowShard(t *testing.T) {
+	testkit.Slow(t)
 	for node, slow := range map[string]string{"node-3": "shard=41", "node-2": "shard=17"} {
+		var calls atomic.Int64
 		runIncident(t, func(_ context.Context, _ int, shard string) error {
-			if shard == slow {
+			if shard == slow && calls.Add(1) > 30 {
 				<-time.After(200 * time.Millisecond)
 			}
 			return nil
 		}, func(in incident) {
-			cause := `^warning: search is slow at ` + slow + ` on ` + node + `\n  Median 197 ms, against 3.1 ms at its other locs.$`
+			<-time.After(90 * time.Second)
+			cause := `^warning: search is slower than before at ` + slow + ` on ` + node + `\n  Its median is 19\d ms, against 3.1 ms before.`
 			in.wantScreen(in.top("monitor", ""), cause)
 			in.wantScreen(in.top("monitor", "search"), cause, `OLDEST\n`+slow+` +`+node+` +1.0 +0 +197ms `)
 		})
@@ -141,7 +146,7 @@ func TestTopShowsFunctionThatFailsOnOneNode(t *testing.T) {
 		return nil
 	}, func(in incident) {
 		const cause = `^critical: search fails at shard=16, shard=17, shard=18 and 13 more on node-2\n` +
-			`  Up to 100% of the calls there fail. Callers see 16 errors/s, 25% of all its\n  calls. 16 calls/s are missing from partial answers.`
+			`  Callers see 15 errors/s, 25% of its recent calls. 15 calls/s are missing from\n  partial answers.`
 		message := regexp.QuoteMeta(`  disk <b>full</b>\x1b[2J\u009b1m\n\u202egnp`)
 		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause+` The latest caller was app.\n`+message)
 		o := in.top("ops", "search")
@@ -167,8 +172,9 @@ func TestTopShowsHungFunction(t *testing.T) {
 		}
 		return nil
 	}, func(in incident) {
-		in.wantScreen(in.top("monitor", ""), `^warning: search may be hung at shard=5 on node-1\n  10 calls running there, the oldest for 9.5 s.`)
-		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +12 +1\ds$`)
+		<-time.After(time.Minute)
+		in.wantScreen(in.top("monitor", ""), `^warning: search may be hung at shard=5 on node-1\n  70 calls running, the oldest for 1 min.`)
+		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +72 +\d\w+$`)
 	})
 }
 
@@ -196,6 +202,7 @@ func TestRarelyCalledFunction(t *testing.T) {
 				t.Errorf("%s after %v: %+v", who, time.Since(start), list)
 			}
 		}
+		<-time.After(20 * time.Second)
 		s := &survey.Survey{Client: client}
 		idle := 0
 		for i := range 12 {
@@ -238,8 +245,8 @@ func TestDoctorWaitsForSeverity(t *testing.T) {
 	})
 }
 
-// TestDoctorWaitsForEnoughCalls has a function whose first errors in a sample could be those of a healthy application.
-func TestDoctorWaitsForEnoughCalls(t *testing.T) {
+// TestDoctorJudgesByEarlierCalls has a function whose first errors in a sample could be those of a healthy application.
+func TestDoctorJudgesByEarlierCalls(t *testing.T) {
 	for every, want := range map[int]int{3: 1, 20: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			node := mpregtest.NewCluster(t, 1).Node(0)
@@ -281,6 +288,7 @@ func TestDoctorDoesNotJudgeByTheFirstCalls(t *testing.T) {
 				_, _ = client.Call(t.Context(), "f", n)
 			}
 		})
+		<-time.After(time.Minute)
 		list, err := observe(t.Context(), &survey.Survey{Client: client})
 		if err != nil || len(list) != 1 || list[0].Severity != "warning" {
 			t.Errorf("got %+v, %v; want a warning", list, err)

@@ -84,7 +84,8 @@ func workerCrashLoop(s *Sample, command string, pools []*pool) *Problem {
 	}
 	last := slices.MaxFunc(pools, func(a, b *pool) int { return a.last.LastExitAt.Compare(b.last.LastExitAt) }).last
 	p := &Problem{
-		Key: string(WorkerCrashLoop) + ": " + command, Kind: WorkerCrashLoop,
+		Key:      health.Down + ": " + command, // that of the symptom that the worker is not running
+		Kind:     WorkerCrashLoop,
 		Critical: down || s.Time.Sub(last.LastExitAt) < repairedAfter,
 		Title:    fmt.Sprintf("Worker %s is in a crash loop%s", command, after("on", nodeNames(nodes))),
 		Detail: fmt.Sprintf("It crashed %d times in the last %s. Last exit, %s ago: %s.",

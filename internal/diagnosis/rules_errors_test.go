@@ -13,42 +13,45 @@ func fails(failed, seen int64, locs ...string) activity {
 	return activity{Name: "pay", Locs: locs, Took: took(1000, us12), Failed: failed, Errors: seen}
 }
 
+// faults returns the activity of a function with 1000 recent runs, as a node reports it that tells faults from other errors.
+func faults(n int64) activity {
+	a := fails(n, n)
+	a.Recent = &mpreg.RecentActivity{Seconds: 60, Took: a.Took, Failed: n, Errors: n, Faults: n}
+	return a
+}
+
 func TestErrors(t *testing.T) {
 	panicked := failure("pay", "a", mpreg.Internal, "panicked", 0)
 	check(t, map[string]scenario{
-		"below the threshold": {[]node{withErrors(alive("a", fails(9, 9)), panicked)}, []string{"recent: pay had errors. The latest was 1.0 s ago on a. [panicked]"}},
-		"at the threshold": {
-			[]node{withErrors(alive("a", fails(10, 10)), panicked)},
-			[]string{"warning: pay fails on a. 1% of the calls there fail. Callers see 10 errors/s, 1% of all its calls. [panicked]"},
+		"at the threshold by chance": {[]node{withErrors(alive("a", faults(12)), panicked)}, []string{"recent: pay had errors. The latest was 1.0 s ago on a. [panicked]"}},
+		"above the threshold": {
+			[]node{withErrors(alive("a", faults(30)), panicked)},
+			[]string{"warning: pay fails. Callers see 0.5 errors/s, 3% of its recent calls. [panicked]"},
 		},
 		"a few errors of the application": {[]node{withErrors(alive("a", fails(100, 100)), failure("pay", "a", mpreg.NotFound, "no such card", 0))}, nil},
 		"one of them in a short sample": {
 			[]node{with(alive("a", fails(30, 30)), func(n *node) { n.Increase = []activity{{Name: "pay", Took: took(2, us12), Failed: 1, Errors: 1}} })},
 			nil,
 		},
-		"at the critical threshold, hidden by retries": {
+		"on one node, hidden by retries": {
 			[]node{alive("a", fails(250, 0)), alive("b", fails(20, 0))},
-			[]string{"critical: pay fails on a. 25% of the calls there fail. Callers do not see these errors."},
+			[]string{"warning: pay fails on a. No caller has seen an error lately."},
 		},
 		"a few on one node, where all nodes have some": {
 			[]node{alive("a", fails(60, 60)), alive("b", activity{Name: "pay", Took: took(4, us12), Failed: 3})}, nil,
 		},
-		"the same, where the others have none": {
-			[]node{alive("a", fails(0, 0)), alive("b", activity{Name: "pay", Took: took(4, us12), Failed: 3})},
-			[]string{"critical: pay fails on b. 75% of the calls there fail. Callers do not see these errors."},
-		},
 		"one shard": {
-			[]node{alive("a", fails(0, 0, "s=1"), fails(120, 120, "s=2"))},
-			[]string{"warning: pay fails at s=2 on a. 12% of the calls there fail. Callers see 120 errors/s, 6% of all its calls."},
+			[]node{alive("a", fails(0, 0, "s=1"), fails(200, 200, "s=2"))},
+			[]string{"warning: pay fails at s=2. Callers see 200 errors/s, 10% of its recent calls."},
 		},
 		"cancellations": {[]node{alive("a", activity{Name: "pay", Took: took(10, us12), Failed: 10, Canceled: 10})}, nil},
 		"an older node, which does not count its callers' errors": {
-			[]node{with(alive("a", fails(120, 0)), func(n *node) { n.Status.CPUs = 0 })},
-			[]string{"warning: pay fails on a. 12% of the calls there fail. Callers see 120 errors/s, 12% of all its calls."},
+			[]node{with(alive("a", fails(200, 0)), func(n *node) { n.Status.CPUs = 0 })},
+			[]string{"warning: pay fails on a. Callers see 200 errors/s, 20% of its recent calls."},
 		},
-		"several kinds, each with its own message": {
+		"several kinds are one problem": {
 			[]node{
-				withErrors(alive("a", activity{Name: "pay", Errors: 9, Rejected: 3, TimedOut: 4}),
+				withErrors(alive("a", activity{Name: "pay", Errors: 15, Rejected: 3, TimedOut: 10}),
 					failure("pay", "c", mpreg.InvalidArgument, "want 1 argument", 0),
 					failure("pay", "c", mpreg.DeadlineExceeded, "too late", time.Second),
 					failure("pay", "b", 2001, "card refused", 2*time.Second)),
@@ -56,39 +59,28 @@ func TestErrors(t *testing.T) {
 				alive("c", ran("pay", 13, us12)),
 			},
 			[]string{
-				"warning: pay fails on b. 20% of the calls there fail. Callers see 2.0 errors/s, 7% of all its calls. [card refused]",
-				"warning: pay times out. 4.0 calls/s, 13% of all its calls. [too late]",
-				"warning: pay rejects calls. 3.0 calls/s, 10% of all its calls. [want 1 argument]",
+				"warning: pay times out. Callers see 15 errors/s, 42% of its recent calls. [too late]",
 			},
 		},
 		"timeouts, which also fail where they ran": {
 			[]node{alive("a", activity{Name: "pay", Took: took(20, ms393), Failed: 20, Errors: 20, TimedOut: 20})},
-			[]string{"critical: pay times out. 20 calls/s, 100% of all its calls."},
+			[]string{"critical: pay times out on a. Callers see 20 errors/s, 100% of its recent calls."},
 		},
 		"invalid arguments, which older nodes also count as failures": {
 			[]node{alive("a", activity{Name: "pay", Took: took(20, us12), Failed: 20, Errors: 20, Rejected: 20})},
-			[]string{"critical: pay rejects calls. 20 calls/s, 100% of all its calls."},
-		},
-		"a provider that has returned": {
-			[]node{alive("a", ran("pay", 1, us12, "eu", "gpu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
-			[]string{"warning: pay was unroutable at eu. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
-		},
-		"a provider that has returned, with its node's resources": {
-			[]node{with(alive("a", ran("pay", 1, us12, "eu"), activity{Name: "pay", Locs: []string{"eu", "zone=a"}, Errors: 9, Unroutable: 9}),
-				func(n *node) { n.Member.Resources = []string{"zone=a"} })},
-			[]string{"warning: pay was unroutable at eu, zone=a. It has a provider now. In the last 10 s, 9.0 calls/s found none."},
+			[]string{"critical: pay fails on a. Callers see 20 errors/s, 100% of its recent calls."},
 		},
 		"a provider that no call reaches": {
 			[]node{idle("a", ran("pay", 1, us12, "eu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
-			[]string{"critical: pay is unroutable at eu. 9.0 calls/s find no provider."},
+			[]string{"critical: pay is unroutable at eu. Callers see 9.0 errors/s, 100% of its recent calls."},
 		},
 		"locs that no one provider has": {
 			[]node{alive("a", ran("pay", 1, us12, "eu"), ran("pay", 1, us12, "gpu"), activity{Name: "pay", Locs: []string{"eu", "gpu"}, Errors: 9, Unroutable: 9})},
-			[]string{"critical: pay is unroutable at eu, gpu. 9.0 calls/s find no provider."},
+			[]string{"critical: pay is unroutable at eu, gpu. Callers see 9.0 errors/s, 82% of its recent calls."},
 		},
 		"wrong locs": {
-			[]node{alive("a", ran("pay", 9, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 1, Unroutable: 1})},
-			[]string{"warning: pay is unroutable at mars. 1.0 calls/s find no provider."},
+			[]node{alive("a", ran("pay", 90, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 10, Unroutable: 10})},
+			[]string{"warning: pay is unroutable at mars. Callers see 10 errors/s, 10% of its recent calls."},
 		},
 	})
 }
@@ -131,18 +123,18 @@ func TestLostProviders(t *testing.T) {
 }
 
 func TestUnknownFunctions(t *testing.T) {
-	junk := func(name string) activity { return activity{Name: name, Errors: 1, Unroutable: 1, Unknown: name != ""} }
+	junk := func(name string) activity { return activity{Name: name, Errors: 5, Unroutable: 5, Unknown: name != ""} }
 	check(t, map[string]scenario{
 		"many names share the last entry": {
-			[]node{alive("a", junk(""), junk("j1"), junk("j2"), junk("j3"), junk("j4"), junk("j5"), fails(120, 120))},
+			[]node{alive("a", junk(""), junk("j1"), junk("j2"), junk("j3"), junk("j4"), junk("j5"), fails(200, 200))},
 			[]string{
-				"warning: pay fails on a. 12% of the calls there fail. Callers see 120 errors/s, 12% of all its calls.",
-				"warning: Calls to unknown functions. 6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.",
+				"warning: pay fails on a. Callers see 200 errors/s, 20% of its recent calls.",
+				"warning: Calls to unknown functions. 30 calls/s fail. No node has registered j1, j2, j3 and 2 more.",
 			},
 		},
 		"one name": {
 			[]node{withErrors(alive("a", junk("j1")), failure("j2", "a", mpreg.NotFound, "no j2", 0), failure("j1", "a", mpreg.NotFound, "no j1", time.Second))},
-			[]string{"warning: j1 is unknown. 1.0 calls/s fail. No node has registered this name. [no j1]"},
+			[]string{"warning: j1 is unknown. 5.0 calls/s fail. No node has registered this name. [no j1]"},
 		},
 		"earlier calls": {
 			[]node{withErrors(idle("a", junk("j1")), failure("j1", "a", mpreg.NotFound, "no j1", time.Minute))},
@@ -178,12 +170,12 @@ func TestCausesOfErrors(t *testing.T) {
 	lost := activity{Name: "pay", Locs: []string{"eu"}, Lost: "left", LostNode: "b", LostMS: 5000}
 	check(t, map[string]scenario{
 		"a short timeout": {[]node{withErrors(alive("a", impatient), timeout)}, []string{
-			"warning: pay times out. 10 calls/s, 10% of all its calls. The latest timed out after 100 ms, and a call usually takes 12 ms. [call timed out]",
+			"warning: pay times out. Callers see 10 errors/s, 10% of its recent calls. The latest timed out after 100 ms, and a call usually takes 12 ms. [call timed out]",
 		}},
 		"a key whose owner is silent": {
 			[]node{withErrors(alive("a", activity{Name: "pay", Took: took(30, us12), Errors: 5, Unroutable: 5}),
 				failure("pay", "b", mpreg.Unavailable, "b is unreachable", 0))},
-			[]string{"warning: pay is unroutable. 5.0 calls/s find no provider. [b is unreachable]"},
+			[]string{"warning: pay is unroutable. Callers see 5.0 errors/s, 14% of its recent calls. [b is unreachable]"},
 		},
 		"a restart without the function": {[]node{alive("a", lost), alive("b")}, []string{
 			"warning: pay has no provider at eu. Last provider: b left 5.0 s ago. b is back, but does not provide it.",

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -20,9 +21,18 @@ func nodeProblems(s *Sample, functions []*function) []*Problem {
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b *Node) int { return a.Member.Since.Compare(b.Member.Since) })
-	states := []*Problem{dead(s, nodes, functions), suspect(s, nodes), notResponding(nodes)}
 	live := filter(nodes, (*Node).Live)
-	return slices.Concat([]*Problem{nodeCrashLoop(s, nodes)}, states, workerCrashLoops(s, live), certificateProblems(s, live))
+	looping := nodeCrashLoop(s, nodes)
+	if looping != nil { // these nodes pass through every state
+		isLooping := setOf(looping.NodeIDs)
+		nodes = filter(nodes, func(n *Node) bool { return !isLooping[n.Member.ID] })
+	}
+	gone := dead(s, nodes, functions)
+	if p := cmp.Or(gone, looping); p != nil {
+		p.Key = membersKey
+	}
+	states := []*Problem{looping, gone, suspect(s, nodes), notResponding(nodes)}
+	return slices.Concat(states, workerCrashLoops(s, live), certificateProblems(s, live))
 }
 
 func inState(nodes []*Node, state mpreg.MemberState) []*Node {

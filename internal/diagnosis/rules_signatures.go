@@ -82,7 +82,7 @@ func (f *function) signatureMismatch(rejected *finding) *finding {
 	}
 	return &finding{
 		kind: Signature, predicate: "has a different signature", critical: rejected.critical, shards: rejected.shards, nodes: nodes,
-		detail: describeSignatures(all, odd) + " Rejected: " + rejected.detail,
+		detail: describeSignatures(all, odd) + " " + rejected.detail,
 		quotes: isInvalidArgument,
 	}
 }
@@ -100,7 +100,7 @@ func (f *function) rejecting(all map[string][]provider, shards []*shard) []strin
 			return false
 		case len(f.errors) > 0:
 			return rejectedOn[p.node.Member.Name]
-		case len(shards) > 0 && len(f.shards) > 1:
+		case len(shards) > 0 && len(shards) < len(f.shards):
 			return true
 		}
 		return f.onNode[p.node] == nil || f.onNode[p.node].Succeeded == 0

@@ -13,29 +13,29 @@ func TestSignatures(t *testing.T) {
 		n.Member.Functions = []mpreg.FunctionInfo{{Name: "pay", Signature: signature}}
 		return n
 	}
-	current := build("v2", "(int, string)", alive("new", ran("pay", 10, us12)))
+	current := build("v2", "(int, string)", alive("new", ran("pay", 100, us12)))
 	old := func(entries ...activity) node { return build("v1", "(int)", alive("old", entries...)) }
 	gateway := func(errors ...mpreg.RequestRecord) node {
-		return withErrors(alive("gateway", activity{Name: "pay", Errors: 10, Rejected: 10}), errors...)
+		return withErrors(alive("gateway", activity{Name: "pay", Errors: 100, Rejected: 100}), errors...)
 	}
 	invalid := func(on string, age time.Duration) mpreg.RequestRecord {
 		return failure("pay", on, mpreg.InvalidArgument, "invalid on "+on, age)
 	}
 	const (
 		signatures = "(int) on old (build v1); (int, string) on new (build v2)."
-		mismatch   = "critical: pay has a different signature on old. " + signatures + " Rejected: 10 calls/s, 50% of all its calls."
-		generic    = "critical: pay rejects calls. 10 calls/s, 50% of all its calls."
+		mismatch   = "critical: pay has a different signature on old. " + signatures + " Callers see 100 errors/s, 50% of its recent calls."
+		generic    = "critical: pay rejects calls. Callers see 100 errors/s, 50% of its recent calls."
 	)
 	check(t, map[string]scenario{
-		"no call fails":                   {[]node{current, old(ran("pay", 10, us12))}, nil},
+		"no call fails":                   {[]node{current, old(ran("pay", 100, us12))}, nil},
 		"one version rejects calls":       {[]node{current, old(), gateway(invalid("old", 0))}, []string{mismatch + " [invalid on old]"}},
 		"messages may not be read":        {[]node{current, old(), gateway()}, []string{mismatch}},
 		"an earlier mistake on the other": {[]node{current, old(), gateway(invalid("old", 0), invalid("new", time.Minute))}, []string{mismatch + " [invalid on old]"}},
 		"the arguments fit neither":       {[]node{current, old(), gateway(invalid("old", 0), invalid("new", time.Second))}, []string{generic + " [invalid on old]"}},
 		"calls are rejected for overload": {[]node{current, old(), gateway(failure("pay", "old", mpreg.ResourceExhausted, "full", 0))}, []string{generic + " [full]"}},
 		"one version fails after it began": {
-			[]node{current, old(activity{Name: "pay", Took: took(10, us12), Failed: 10, Errors: 10})},
-			[]string{"critical: pay fails on old. 100% of the calls there fail. Callers see 10 errors/s, 50% of all its calls. Its signature differs: " + signatures},
+			[]node{current, old(activity{Name: "pay", Took: took(100, us12), Failed: 100, Errors: 100})},
+			[]string{"critical: pay fails on old. Callers see 100 errors/s, 50% of its recent calls. Its signature differs: " + signatures},
 		},
 	})
 }

@@ -31,7 +31,7 @@ func TestSymptoms(t *testing.T) {
 		},
 		"nodes that fail in different ways": {
 			[]node{failing("a", "down"), failing("b", "failing")},
-			[]string{"warning: f fails on a. Figures. It also affects b."},
+			[]string{"warning: f fails on b. Figures. No caller has seen an error lately. Also: f fails on a."},
 		},
 		"one problem for all nodes": {
 			[]node{withSymptoms(alive("a"), refused), withSymptoms(alive("b"), critical), alive("c")},
@@ -46,7 +46,7 @@ func TestSymptoms(t *testing.T) {
 			[]node{withSymptoms(alive("a", waiting("f", "g"), waiting("g", "f")), slow("f"), slow("g"))},
 			[]string{
 				"warning: f is slower than before on a. Figures. It and g call each other, which may be a cycle.",
-				"warning: g is slower than before on a. Figures. It and f call each other, which may be a cycle.",
+				"warning: g is slower than before on a. Figures. This may be an effect: it calls f.",
 			},
 		},
 		"a sample with the slow calls of only one node": {
@@ -60,8 +60,8 @@ func TestSymptoms(t *testing.T) {
 			},
 			[]string{
 				"critical: stock is slower than before on b. Figures.",
-				"critical: prices is slower than before on b. Figures. This may be an effect: it waits for stock.",
-				"critical: checkout times out. 20 calls/s, 100% of all its calls. This may be an effect: it waits for prices, stock.",
+				"warning: prices is slower than before on b. Figures. This may be an effect: it calls stock.",
+				"critical: checkout times out on a. Callers see 20 errors/s, 100% of its recent calls. This may be an effect: it calls prices.",
 			},
 		},
 	})

@@ -21,9 +21,8 @@ type Runs struct {
 
 // A Histogram counts calls by duration.
 type Histogram struct {
-	failed   atomic.Int64
-	canceled atomic.Int64 // among the failed calls
-	late     atomic.Int64 // among the others: their caller had stopped waiting
+	failed [outcomeCount]atomic.Int64
+	late   [outcomeCount]atomic.Int64 // calls that succeeded after their caller had stopped waiting
 
 	buckets Striped[buckets]
 }
@@ -42,14 +41,10 @@ func (h *Histogram) Add(d time.Duration) {
 }
 
 // MarkFailed notes that a call that was just added has failed.
-func (h *Histogram) MarkFailed(canceled bool) {
-	if h.failed.Add(1); canceled {
-		h.canceled.Add(1)
-	}
-}
+func (h *Histogram) MarkFailed(o Outcome) { h.failed[o].Add(1) }
 
 // MarkLate notes that a call that was just added has succeeded after its caller had stopped waiting.
-func (h *Histogram) MarkLate() { h.late.Add(1) }
+func (h *Histogram) MarkLate(o Outcome) { h.late[o].Add(1) }
 
 // Of returns the histogram for the calls of a shard, which may be empty.
 func (r *Runs) Of(shard string) *Histogram {
@@ -90,8 +85,11 @@ func (r *Runs) AddTo(report *Report, function string, locs []string) {
 
 func (h *Histogram) addTo(report *Report, t Target) {
 	// Subsets are counted last and read first, so that none exceeds its whole.
-	late, canceled := h.late.Load(), h.canceled.Load()
-	failed := h.failed.Load()
+	var failed, late Outcomes
+	for o := range outcomeCount {
+		failed[o] = h.failed[o].Load()
+		late[o] = h.late[o].Load()
+	}
 	var took [len(buckets{})]int64
 	used := 0
 	for b := range h.buckets.All() {
@@ -106,7 +104,12 @@ func (h *Histogram) addTo(report *Report, t Target) {
 		return
 	}
 	report.Add(t, func(a *Activity) {
-		a.Failed, a.Canceled, a.Late = a.Failed+failed, a.Canceled+canceled, a.Late+late
+		a.Canceled += failed[Canceled]
+		for o := range outcomeCount {
+			a.Failed += failed[o]
+			a.Late += late[o]
+			a.RunOutcomes[o] += failed[o] + late[o]
+		}
 		a.Took = append(a.Took, make([]int64, max(used-len(a.Took), 0))...)
 		for i, n := range took[:used] {
 			a.Took[i] += n

@@ -14,7 +14,7 @@ func TestRunsByShardAndDuration(t *testing.T) {
 	o := r.match("f", nil, nil)
 	o.RecordCall(0, "")
 	o.RecordCall(4*time.Microsecond, "")
-	o.RecordCall(7*time.Microsecond, "b").MarkFailed(false)
+	o.RecordCall(7*time.Microsecond, "b").MarkFailed(observe.Error)
 	var report observe.Report
 	r.AddRuns(&report)
 	equal(t, "runs", report.List(), []observe.Activity{{

@@ -4,9 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/mpreg/mpreg/internal/health"
-	"github.com/mpreg/mpreg/internal/observe"
 )
 
 func TestProvidersExplainOnlyWhatFollowsTheirChange(t *testing.T) {
@@ -24,19 +21,5 @@ func TestProvidersExplainOnlyWhatFollowsTheirChange(t *testing.T) {
 	}
 	if got := p.explain(time.Time{}); got != nil {
 		t.Errorf("a symptom of unknown age: got %q", got)
-	}
-}
-
-func TestNewWork(t *testing.T) {
-	var c changes
-	start := time.Now()
-	batch := func(samples ...sample) observe.Batch { return observe.Batch{Samples: samples, Calls: 1} }
-	c.update(start, map[string]observe.Batch{"f": batch(sample{Caller: "web"}), "old": batch(sample{})}, nil)
-	later := start.Add(10 * time.Minute)
-	c.update(later, map[string]observe.Batch{"f": batch(sample{Caller: "backfill"}), "old": batch(sample{Loc: "x"}), "new": batch(sample{})}, nil)
-	for since, want := range map[time.Time]string{start: "", later: "calls of f by backfill, new began"} {
-		if got := strings.Join(c.newWork(&health.Symptom{Function: "f", Since: since}), ""); got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
 	}
 }

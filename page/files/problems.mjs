@@ -93,8 +93,9 @@ export class ProblemList {
     });
     this.entries = [...known, ...found.values()];
     if (!isBeingRead(this.#container) || this.entries.length > 2 * maxEntries) {
+      const positions = new Map(problems.map(({ key }, i) => [key, i])); // the node lists each cause before its effects
       /** @param {Problem} problem */
-      const rank = ({ ended, critical, kind }) => (ended !== undefined ? 3 : critical ? 0 : kind === "unknown" ? 2 : 1);
+      const rank = ({ key }) => positions.get(key) ?? problems.length;
       this.entries = this.entries.filter(fresh).sort((a, b) => rank(a) - rank(b)).slice(0, maxEntries);
     }
   }
@@ -151,10 +152,10 @@ function locate(finding, snapshot, now) {
 }
 
 /** @param {Problem} problem */
-function item({ key, kind, critical, ended, title, detail, scope, message }) {
+function item({ key, kind, critical, ended, title, detail, scope, message, effect_of }) {
   const severity = ended !== undefined ? "ended" : critical ? "critical" : "warning";
   const earlier = kind === "recent"; // the page has not seen it end
-  return el("li", { "data-key": key, class: severity },
+  return el("li", { "data-key": key, class: effect_of && ended === undefined ? `${severity} effect` : severity },
     el("span", { class: `badge ${severity}` }, earlier ? kind : severity),
     el("a", { href: fragment(scope) }, title),
     el("p", {}, ended !== undefined && !earlier && `Until ${clock(ended)}. `, detail),

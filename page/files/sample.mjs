@@ -22,6 +22,7 @@ import { reachable } from "./watch.mjs";
  * @property {string[]} [nodes] the IDs of the affected nodes
  * @property {string} [message] of its latest error
  * @property {boolean} [quotes] whether it can have a message
+ * @property {string} [effect_of] the key of the problem that may have caused it
  */
 
 /**
@@ -84,7 +85,8 @@ function node(member, monitor) {
   const { status, activity, failure } = monitor;
   return {
     ...known, status, activity, seconds: monitor.measured ? monitor.seconds : 0,
-    increase: activity.map((entry) => ({ ...increase(monitor, entry), shards: entry.shards?.map((shard) => increase(monitor, entry, shard)) })),
+    increase: activity.filter((entry) => !("recent" in entry)) // only older nodes do not report their recent calls
+      .map((entry) => ({ ...increase(monitor, entry), shards: entry.shards?.map((shard) => increase(monitor, entry, shard)) })),
     failure: failure?.message, failures: failure?.code === codes.permissionDenied ? 0 : monitor.failures,
   };
 }

@@ -125,7 +125,7 @@ export class View {
   /** @param {Scope} scope */
   #drawHealth(scope) {
     const snapshot = this.#snapshot;
-    const problems = this.#problems.current;
+    const problems = this.#problems.current.filter((p) => !p.effect_of);
     const critical = problems.some((p) => p.critical);
     show(element("alarm"), problems.length > 0 && el("a", { href: "#", class: `badge ${critical ? "critical" : "warning"}` }, count(problems.length, "problem")));
     show(element("summary"), summary(snapshot, scope));

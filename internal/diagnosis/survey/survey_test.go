@@ -153,6 +153,7 @@ func TestParameterTypes(t *testing.T) {
 					_, _ = client.With(mpreg.OnNode(n.Name())).Call(t.Context(), "pay", map[string]int{"Cents": 5})
 				}
 			})
+			testkit.Pass(3 * time.Second)
 			got := titles(t, &survey.Survey{Client: client})
 			if len(got) != 1 || !strings.HasPrefix(got[0], "pay has a different signature") || !strings.HasSuffix(got[0], " on node-1") {
 				t.Errorf("sharded: %v, problems: %q", sharded, got)

@@ -24,11 +24,11 @@ func TestOverview(t *testing.T) {
 		activity := []mpreg.Activity{{Name: "train", Locs: gpu, Failed: failed, Took: []int64{10: calls}}}
 		return diagnosis.Node{
 			Member: mpreg.Member{Name: name, State: "alive", Functions: functions},
-			Status: mpreg.Status{Cluster: "shop", InFlight: 3, Links: 5}, Activity: activity, Increase: activity, Seconds: 2,
+			Status: mpreg.Status{Cluster: "shop", InFlight: 3, Links: 5}, Activity: activity, Increase: activity, Seconds: 20,
 		}
 	}
 	sample := &diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
-		counted("anna", offers, 40, 8), counted("bert", offers[:1], 100, 0),
+		counted("anna", offers, 400, 80), counted("bert", offers[:1], 1000, 0),
 		{Member: mpreg.Member{Name: "carla", State: "dead", Functions: offers, Since: now.Add(-time.Minute)}},
 		{Member: mpreg.Member{Name: "dora", State: "alive"}, Failure: "no link", Failures: 2},
 	}}
@@ -40,8 +40,8 @@ critical: Node carla is dead
   carla died 1 min ago.
 warning: Node dora is not responding
   Figures are incomplete: no link
-warning: train fails at gpu on anna
-  20% of the calls there fail. Callers see 4.0 errors/s, 6% of all its calls.
+warning: train fails on anna
+  Callers see 4.0 errors/s, 6% of its recent calls.
 
 NODE   STATE  REQUESTS  CONNS  CALLS/S  ERRORS/S    P50    P99  CPU  MEMORY
 carla  dead          -      -        -         -      -      -    -       -
@@ -68,11 +68,12 @@ func TestSymptomsInJSON(t *testing.T) {
 	now := time.Now()
 	activity := []mpreg.Activity{
 		{Name: "search", Locs: []string{"eu", "s=1"}, Lost: "left", LostNode: "b", LostMS: 5000},
-		{Name: "x", Errors: 1, Unroutable: 1}, {Name: "y", Errors: 1, Unroutable: 1},
+		{Name: "x", Errors: 3, Unroutable: 3}, {Name: "y", Errors: 3, Unroutable: 3},
 	}
 	data, err := json.Marshal(ProblemsOf(&diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
 		{Member: mpreg.Member{Name: "a", State: mpreg.MemberAlive}, Activity: activity, Increase: activity, Seconds: 1},
 		{Member: mpreg.Member{Name: "c", State: mpreg.MemberDead, Since: now, RecentCrashes: 3}},
+		{Member: mpreg.Member{ID: "d", Name: "d", State: mpreg.MemberDead, Since: now}},
 	}}))
 	testkit.Must(t, err)
 	var got []map[string]any
@@ -81,13 +82,13 @@ func TestSymptomsInJSON(t *testing.T) {
 		"kind": "node_crash_loop", "severity": "critical", "nodes": []any{"c"}, "title": "Node c is in a crash loop",
 		"text": "Node c is in a crash loop. c crashed 3 times in the last 10 min.",
 	}, {
-		"kind": "node", "severity": "critical", "nodes": []any{"c"}, "title": "Node c is dead", "text": "Node c is dead. c died 1.0 s ago.",
+		"kind": "node", "severity": "critical", "nodes": []any{"d"}, "title": "Node d is dead", "text": "Node d is dead. d died 1.0 s ago.",
 	}, {
 		"kind": "no_provider", "severity": "warning", "function": "search", "locs": []any{"eu+s=1"}, "title": "search has no provider at eu, s=1",
 		"text": "search has no provider at eu, s=1. Last provider: b left 5.0 s ago.",
 	}, {
 		"kind": "errors", "severity": "warning", "function": "(unknown)", "title": "Calls to unknown functions",
-		"text": "Calls to unknown functions. 2.0 calls/s fail. No node has registered x, y.",
+		"text": "Calls to unknown functions. 6.0 calls/s fail. No node has registered x, y.",
 	}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -19,6 +19,9 @@ type Problem struct {
 	Text     string   `json:"text"`              // the title and the details
 	Message  string   `json:"message,omitempty"` // of the latest error
 
+	// Effect is set if the last problem before this one that is not an effect may have caused it.
+	Effect bool `json:"effect,omitempty"`
+
 	Detail string `json:"-"`
 }
 
@@ -41,6 +44,7 @@ func ProblemsOf(sample *diagnosis.Sample) []Problem {
 		p := Problem{
 			Kind: cmp.Or(kindNames[found.Kind], string(found.Kind)), Severity: found.Severity(), Function: found.Function, Nodes: found.Nodes,
 			Title: found.Title, Text: found.Title + ". " + found.Detail, Message: found.Message, Detail: found.Detail,
+			Effect: found.EffectOf != "",
 		}
 		if p.Kind == "errors" {
 			p.Function = cmp.Or(p.Function, "(unknown)")
@@ -55,10 +59,18 @@ func ProblemsOf(sample *diagnosis.Sample) []Problem {
 	return list
 }
 
+// Indent returns the start of the problem's lines, which sets an effect below its cause.
+func (p *Problem) Indent() string {
+	if p.Effect {
+		return "  | "
+	}
+	return ""
+}
+
 // rows returns the title, and the details and the message below it.
 func (p *Problem) rows(columns int) []screen.Row {
-	const indent = "  "
-	rows := []screen.Row{{severityStyles[p.Severity].Of(p.Severity + ": "), screen.Bold.Of(p.Title)}}
+	indent := p.Indent() + "  "
+	rows := []screen.Row{{severityStyles[p.Severity].Of(p.Indent() + p.Severity + ": "), screen.Bold.Of(p.Title)}}
 	for _, line := range wrapWords(p.Detail, columns-len(indent)) {
 		rows = append(rows, screen.Row{screen.Plain.Of(indent + line)})
 	}

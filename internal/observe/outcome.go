@@ -1,0 +1,56 @@
+package observe
+
+import "github.com/mpreg/mpreg/internal/rpcerr"
+
+// An Outcome is what an unsuccessful call means for the health of its function.
+type Outcome int
+
+const (
+	// Answer is an error that the function has chosen as its response, such as a cache miss. It is never a problem.
+	Answer Outcome = iota
+
+	// Error may or may not be a problem: errors.New serves for both an unknown user and a broken database.
+	Error
+
+	// Fault is an error that a healthy system does not have, such as a panic or a timeout.
+	Fault
+
+	// Canceled is a call that its caller has abandoned before the deadline.
+	Canceled
+
+	outcomeCount
+)
+
+// Outcomes counts calls by their [Outcome].
+type Outcomes [outcomeCount]int64
+
+// Classify returns the outcome of a call that has ended with an error, and was not canceled.
+func Classify(code rpcerr.Code, executed rpcerr.Executed) Outcome {
+	switch code {
+	case rpcerr.Internal, rpcerr.Unavailable, rpcerr.ResourceExhausted, rpcerr.DeadlineExceeded, rpcerr.InvalidRequest:
+		return Fault
+	case rpcerr.NotFound:
+		if executed == rpcerr.ExecutedNo { // what is missing is a provider, and not a record
+			return Fault
+		}
+		return Answer
+	case rpcerr.InvalidArgument, rpcerr.PermissionDenied, rpcerr.Unauthenticated:
+		if executed == rpcerr.ExecutedNo { // a node has rejected the call, perhaps because of a wrong version or rule
+			return Error
+		}
+		return Answer
+	}
+	if code >= rpcerr.FirstApplicationCode {
+		return Answer
+	}
+	return Error
+}
+
+// IsRejection reports whether an error means that a limit, a rule or its arguments kept a call from starting.
+func IsRejection(code rpcerr.Code, executed rpcerr.Executed) bool {
+	switch code {
+	case rpcerr.DeadlineExceeded, rpcerr.Canceled, rpcerr.NotFound, rpcerr.Unavailable:
+		return false
+	}
+	return executed == rpcerr.ExecutedNo
+}

@@ -1,0 +1,77 @@
+package symptom
+
+import (
+	"cmp"
+	"iter"
+	"strings"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/observe"
+)
+
+// functions holds a [function] for each registration and shard in a list of activity. The zero value is ready.
+type functions struct {
+	byKey     map[string]*function
+	inherited map[string]*health.Counts // the calls of older nodes, by key, until the function is called here
+
+	updated  time.Time
+	symptoms []health.Symptom // as of the latest update
+}
+
+// update is called at each sampleInterval.
+func (fs *functions) update(now time.Time, activity []observe.Activity) {
+	before := fs.byKey
+	fs.byKey = make(map[string]*function, len(before))
+	fs.updated = now
+	fs.symptoms = nil
+	for key, a := range entriesOf(activity) {
+		f := before[key]
+		if f == nil {
+			f = new(function)
+		}
+		fs.byKey[key] = f
+		if calls := fs.inherited[key]; calls != nil {
+			f.baseline.add(now, calls)
+			delete(fs.inherited, key)
+		}
+		f.update(now, a)
+		if len(a.Shards) == 0 { // otherwise each shard is judged by itself, because shards may do different work
+			fs.symptoms = append(fs.symptoms, f.symptoms()...)
+		}
+	}
+}
+
+// publish adds the recent calls to each entry of the activity of a node that has started at the given time.
+func (fs *functions) publish(started, now time.Time, activity []observe.Activity) {
+	start := fs.updated.Add(sampleInterval - recentSpan)
+	if start.Before(started) {
+		start = started
+	}
+	var empty function
+	for key, a := range entriesOf(activity) {
+		cmp.Or(fs.byKey[key], &empty).window.publish(start, now, a)
+	}
+}
+
+// entriesOf yields each registration and each of its shards, with a unique key.
+func entriesOf(list []observe.Activity) iter.Seq2[string, *observe.Activity] {
+	return func(yield func(string, *observe.Activity) bool) {
+		for i := range list {
+			key := keyOf(list[i].Name, list[i].Locs)
+			if !yield(key, &list[i]) {
+				return
+			}
+			for k := range list[i].Shards {
+				shard := &list[i].Shards[k]
+				if !yield(keyOf(key+"\x00", shard.Locs), shard) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func keyOf(function string, locs []string) string {
+	return function + "\x00" + strings.Join(locs, "\x00")
+}
