@@ -16,7 +16,7 @@ func TestNodeCrashLoop(t *testing.T) {
 	check(t, map[string]scenario{
 		"two crashes":      {crashed(2, up), nil},
 		"while it is up":   {crashed(3, up), []string{loop + " It has been up for 12 s."}},
-		"while it is down": {crashed(3, gone("a", mpreg.MemberDead, time.Minute)), []string{loop, "critical: Node a is dead. a died 1 min ago."}},
+		"while it is down": {crashed(3, gone("a", mpreg.MemberDead, time.Minute)), []string{loop}},
 	})
 }
 
@@ -33,7 +33,7 @@ func TestWorkerCrashLoop(t *testing.T) {
 		"crashes of other nodes or workers": {[]node{runs("a", twice, worker("v.py", 2, "exit status 1", 0)), runs("b", twice)}, nil},
 		"the workers of one command add up": {
 			[]node{runs("a", twice, worker("w.py", 1, "signal: killed", 5*time.Second)), runs("b", twice)},
-			[]string{"critical: Node a is in a crash loop. a crashed 3 times in the last 10 min."},
+			[]string{"critical: Worker w.py is in a crash loop on a. It crashed 3 times in the last 10 min. Last exit, 5.0 s ago: signal: killed."},
 		},
 		"several nodes": {
 			[]node{runs("a", twice, twice), runs("b", twice, twice)},

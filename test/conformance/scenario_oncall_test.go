@@ -148,3 +148,17 @@ func errorsInCallerAreCounted(c *cell) {
 		c.wantMistake(err, "chan")
 	})
 }
+
+func answersAreNotFailures(c *cell) {
+	c.ownCluster(mpreg.Config{}) // the recent calls of a shared one include those of other scenarios
+	c.wantErrors("fail", errorCounts{All: 2}, func() {
+		c.wantError(c.do(call("fail", c.newProbe().key, "code")), outOfPaper, yes)
+		c.wantError(c.do(call("fail", c.newProbe().key, "plain")), mpreg.Failed, yes)
+	})
+	var failedRuns, callerErrors int64
+	for _, a := range c.activity("fail") {
+		failedRuns += a.Recent.Failed
+		callerErrors += a.Recent.Errors
+	}
+	c.wantJSON([]int64{failedRuns, callerErrors}, []int{1, 1})
+}

@@ -161,6 +161,7 @@ var scenarios = []scenario{
 	{"observation/kept-context", keptObserverContext, "A context that an observer keeps still describes its own request."},
 
 	{"oncall/errors", errorsAreCounted, "The cluster counts each error once, by kind, and keeps its message."},
+	{"oncall/answers", answersAreNotFailures, "An error with an application code does not count towards a problem."},
 	{"oncall/hung-calls", hungCallsAreCounted, "Running calls are listed, and a timeout counts while the function still runs."},
 	{"oncall/rejections", rejectionsAreCounted, "A rejected request counts as an error of its function."},
 	{"oncall/in-caller", errorsInCallerAreCounted, "So do arguments that the caller cannot encode, and results that it cannot decode."},
