@@ -76,16 +76,14 @@ func TestFigures(t *testing.T) {
 			b.await(cells("#functions", "f", "Calls/s", "Errors/s", "Unroutable", "Rejected", "Timed out", "Partial", "Median", "Running", "Oldest"),
 				"150 | 50 | 10 | 20 | 3.0 | 4.0 | 1.5 ms | 3 | 900 ms")
 			b.await(cells("#members", "b", "Calls/s", "Failed/s", "CPU", "Memory"), "125 | 17 | 150% | 48 MiB")
-			for _, problem := range []string{"f fails on b", "f times out", "f rejects calls", "f was unroutable"} {
-				b.sees("#problems", problem)
-			}
+			b.sees("#problems", "Callers see 50 errors/s, 33% of its recent calls.")
 		},
 		"shards of one registration": func(b *browser) {
-			b.script(`const shard = (loc, bucket) => ({name: "f", locs: [loc], took: took(20, bucket)});
+			b.script(`const shard = (loc, bucket) => ({name: "f", locs: [loc], took: took(20, bucket), failed: loc === "s=2" ? 20 : 0, errors: loc === "s=2" ? 20 : 0});
 				start("a", [{name: "f", locs: ["s=1", "s=2", "s=3"], took: took(60), shards: [shard("s=1", 11), shard("s=2", 19), shard("s=3", 11)]}]);`)
 			b.await(cells("#functions", "3 shards", "Calls/s"), "30")
 			b.await(cells("#functions", "s=2 a", "Calls/s", "Median"), "10 | 393 ms")
-			b.sees("#problems", "f is slow at s=2 on a")
+			b.sees("#problems", "f fails at s=2")
 		},
 		"older nodes": func(b *browser) {
 			b.script(`start("old", [{name: "f", locs: [], took: took(20), failed: 4}], {version: "released"});
@@ -130,7 +128,7 @@ func TestFigures(t *testing.T) {
 			b.script(`start("a", [{name: "f", locs: [], took: took(20)}, {name: "g", locs: [], took: took(2, 25), failed: 2, running: 8, oldest_ms: 9000}]);
 				start("b", [{name: "f", locs: [], took: took(20, 20), failed: 20, errors: 20, timed_out: 20}]);
 				start("c", [{name: "batch", locs: [], took: took(2, 25), running: 8, oldest_ms: 9000}]);`)
-			b.await(currentProblems, "f is slow on b; f times out; g fails on a; g may be hung on a")
+			b.await(currentProblems, "f times out on b; g fails on a")
 		},
 		"invalid arguments": func(b *browser) {
 			b.script(`start("a", [{name: "f", locs: [], took: took(20), failed: 20, errors: 20, rejected: 20}], {

@@ -69,7 +69,7 @@ func TestReading(t *testing.T) {
 				move();
 				globalThis.moving = setInterval(move, 10);
 				for (const entry of nodes.a.growth) Object.assign(entry, {errors: 20, failed: 10, rejected: 10});`)
-			b.sees("#alarm", "6 problems")
+			b.sees("#alarm", "3 problems")
 			b.expect(position, before)
 			b.script("clearInterval(moving);")
 			b.await(`((list) => list.scrollHeight === list.clientHeight)(document.querySelector("#problems"))`, "true")

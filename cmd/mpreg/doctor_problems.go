@@ -75,6 +75,9 @@ func (c surveyedCluster) mayEqual(other surveyedCluster) bool {
 func (c surveyedCluster) reportSeparateFrom(first surveyedCluster, d *checkup) {
 	title := c.url + " is not in the cluster of " + first.url
 	detail := fmt.Sprintf("Callers get different data from the two. This one has %s, and the other has %s.", c.names(), first.names())
+	if c.id != first.id {
+		detail += fmt.Sprintf(" Their cluster IDs are %q and %q.", c.id, first.id)
+	}
 	d.Problems = slices.Insert(d.Problems, 0, overview.Problem{Kind: health.Down, Severity: "critical", Title: title, Detail: detail, Text: title + ". " + detail})
 	if c.id != "" && c.id == first.id {
 		d.Steps = append(d.Steps, finding{

@@ -122,8 +122,8 @@ func explainStarts(s *Sample, problems []*Problem) {
 		}
 	}
 	for _, p := range problems {
-		if r, ok := changes[p.Function]; ok && p.Kind != NoProvider {
-			p.Detail += " Around its start, " + r.Summary + "."
+		if r, ok := changes[p.Function]; ok && p.Kind != NoProvider && p.EffectOf == "" {
+			p.Detail += " Shortly before it began, " + r.Summary + "."
 		}
 	}
 }

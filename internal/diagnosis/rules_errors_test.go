@@ -68,7 +68,7 @@ func TestErrors(t *testing.T) {
 		},
 		"invalid arguments, which older nodes also count as failures": {
 			[]node{alive("a", activity{Name: "pay", Took: took(20, us12), Failed: 20, Errors: 20, Rejected: 20})},
-			[]string{"critical: pay fails on a. Callers see 20 errors/s, 100% of its recent calls."},
+			[]string{"critical: pay rejects calls. Callers see 20 errors/s, 100% of its recent calls."},
 		},
 		"a provider that no call reaches": {
 			[]node{idle("a", ran("pay", 1, us12, "eu")), alive("b", activity{Name: "pay", Locs: []string{"eu"}, Errors: 9, Unroutable: 9})},
@@ -77,6 +77,10 @@ func TestErrors(t *testing.T) {
 		"locs that no one provider has": {
 			[]node{alive("a", ran("pay", 1, us12, "eu"), ran("pay", 1, us12, "gpu"), activity{Name: "pay", Locs: []string{"eu", "gpu"}, Errors: 9, Unroutable: 9})},
 			[]string{"critical: pay is unroutable at eu, gpu. Callers see 9.0 errors/s, 82% of its recent calls."},
+		},
+		"a provider that has returned": {
+			[]node{withErrors(alive("a", activity{Name: "pay", Took: took(5, us12), Errors: 9, Unroutable: 9}), failure("pay", "a", mpreg.NotFound, "none", 3*time.Second))},
+			[]string{"recent: pay had errors. The latest was 3.0 s ago on a. [none]"},
 		},
 		"wrong locs": {
 			[]node{alive("a", ran("pay", 90, us12, "eu"), activity{Name: "pay", Locs: []string{"mars"}, Errors: 10, Unroutable: 10})},

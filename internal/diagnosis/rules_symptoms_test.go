@@ -27,7 +27,7 @@ func TestSymptoms(t *testing.T) {
 	check(t, map[string]scenario{
 		"a new worker": {
 			[]node{replaced},
-			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago. Around its start, worker new.py started."},
+			[]string{"warning: f is slower than before on a. Figures. It began 1 min ago. Shortly before it began, worker new.py started."},
 		},
 		"nodes that fail in different ways": {
 			[]node{failing("a", "down"), failing("b", "failing")},

@@ -105,3 +105,19 @@ func (e *Error) Limit() string {
 	}
 	return ""
 }
+
+// sourceDetails returns the details of the innermost nested call whose error e passes on with its code, or nil.
+func (e *Error) sourceDetails() (details map[string]any) {
+	for c := causeIn(e.Details); c["code"] == int64(e.Code); c = causeIn(c.details()) {
+		details = c.details()
+	}
+	return details
+}
+
+// ExecutedAtSource returns whether the call ran in which the error arose. That may be a nested call.
+func (e *Error) ExecutedAtSource() Executed {
+	if details := e.sourceDetails(); details != nil {
+		return parseExecuted(details[detailExecuted])
+	}
+	return e.Executed
+}

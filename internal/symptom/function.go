@@ -102,7 +102,8 @@ func (f *function) fails() *health.Symptom {
 	}
 	return &health.Symptom{
 		Kind: health.Canceled, Summary: "Callers give up on " + name, Since: f.canceled.since,
-		Detail: fmt.Sprintf("%.0f%% of its calls are canceled, against %.0f%% before.", 100*f.canceled.calls.Ratio(), 100*f.baseline.canceledRatio()),
+		Detail: fmt.Sprintf("%.0f%% of its calls are canceled, against %.0f%% before. Hedging also cancels calls that are slow here.",
+			100*f.canceled.calls.Ratio(), 100*f.baseline.canceledRatio()),
 	}
 }
 

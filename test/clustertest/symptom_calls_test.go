@@ -233,3 +233,19 @@ func TestLateFirstItemIsAProblem(t *testing.T) {
 		wantProblems(t, c.Node(0), "The first item of chat is slower than before on node-0")
 	})
 }
+
+// TestCallersOfAMissingFunctionAreItsEffects has a not_found that a function passes on, which is no answer of its own.
+func TestCallersOfAMissingFunctionAreItsEffects(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := mpregtest.NewCluster(t, 1).Node(0)
+		n.Server().MustRegister("pay", func(ctx context.Context) error {
+			_, err := mpreg.FromContext(ctx).Call(ctx, "ledger")
+			return err
+		})
+		client := n.Client()
+		keepCalling(t, time.Second/2, func(ctx context.Context) { _, _ = client.Call(ctx, "pay") })
+		testkit.Pass(time.Minute)
+		wantProblems(t, n, "ledger is unknown", "pay fails on node-0")
+		wantExplained(t, n, "pay fails on node-0", "it calls ledger")
+	})
+}

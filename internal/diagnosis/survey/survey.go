@@ -134,6 +134,7 @@ func (s *Survey) ask(ctx context.Context, n *diagnosis.Node, node route) outcome
 	}
 	at := time.Now()
 	n.Activity = slices.DeleteFunc(n.Activity, func(a mpreg.Activity) bool { return s.omits(a.Name) })
+	n.Status.Symptoms = slices.DeleteFunc(n.Status.Symptoms, func(x mpreg.Symptom) bool { return x.Function != "" && s.omits(x.Function) })
 	hasErrors := s.Function != "" || slices.ContainsFunc(n.Activity, func(a mpreg.Activity) bool { return a.Errors+a.Failed > 0 })
 	if n.Detailed() && hasErrors {
 		n.Errors, err = call[[]mpreg.RequestRecord](ctx, node, "mpreg.requests", mpreg.Kwargs{"errors": true, "function": s.Function})
