@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -20,13 +21,7 @@ import (
 func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
 	out.Name, out.Function, out.Options = e.names[c.index], c.function, c.options
 	e.command, e.refs, e.elements = c, e.refs[len(e.refs):], nil
-	args := c.args
-	var kwargs Kwargs
-	if n := len(args); n > 0 {
-		if last, ok := args[n-1].(Kwargs); ok {
-			args, kwargs = args[:n-1], last
-		}
-	}
+	args, kwargs := c.arguments()
 	if len(args) > 0 {
 		out.Args, e.values = e.values[:len(args):len(args)], e.values[len(args):]
 	}
@@ -60,8 +55,46 @@ func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
 			return newError(InvalidArgument, ExecutedNo, "the arguments have two references at %q", pointer)
 		}
 	}
-	if e.elements != nil {
-		ownOptions(out).ForEach = slices.Sorted(slices.Values(e.elements))
+	if err := e.encodeElements(out); err != nil {
+		return err
+	}
+	return e.encodeAfter(out)
+}
+
+// encodeElements adds the options for the references that come from Each.
+func (e *argumentEncoder) encodeElements(out *wire.Command) error {
+	if e.elements == nil {
+		return nil
+	}
+	options := ownOptions(out)
+	options.ForEach = slices.Sorted(maps.Keys(e.elements))
+	for pointer, ref := range e.elements {
+		if ref.nested {
+			return newError(InvalidArgument, ExecutedNo,
+				"cannot use Each on a field of each element; flatten the lists in a function, and use Each on its result")
+		}
+		if len(ref.item) == 0 {
+			continue
+		}
+		if options.ItemPaths == nil {
+			options.ItemPaths = make(map[string]wire.Path)
+		}
+		options.ItemPaths[pointer] = ref.item
+	}
+	return nil
+}
+
+// encodeAfter adds the commands from [Command.After] to out.
+func (e *argumentEncoder) encodeAfter(out *wire.Command) error {
+	if len(e.command.after) == 0 {
+		return nil
+	}
+	options := ownOptions(out)
+	for _, earlier := range e.command.after {
+		if !e.owns(earlier) {
+			return newError(InvalidRequest, ExecutedNo, "After refers to nil, or to a command of another request")
+		}
+		options.After = append(options.After, e.names[earlier.index])
 	}
 	return nil
 }
@@ -115,7 +148,7 @@ type argumentEncoder struct {
 	// Of the current command.
 	command  *Command
 	refs     wire.Refs
-	elements []string // the pointers of refs that come from Each
+	elements map[string]Ref // the references that come from Each, by pointer
 }
 
 func newArgumentEncoder(r *Request, c codec.Codec) argumentEncoder {

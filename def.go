@@ -24,8 +24,7 @@ import (
 //	err := Charge.Register(server, payments.Charge, nil)
 //	id, err := Charge.Bind(client)(ctx, total, card)
 //
-// F must have one of the forms that [Bind] accepts. In a [Request], name the function as
-// string(Charge).
+// F must have one of the forms that [Bind] accepts. To call the function in a [Request], use [Def.Add].
 type Def[F any] string
 
 // Register registers fn under the name d and the given locs, which may be nil. r is typically a
@@ -74,7 +73,8 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 // path such as "args[1].number" in the detail "field". The detail "nodes" is a []string of the
 // providers that have it, and Node is the first. A provider that cannot be asked has the code of
 // that failure. If there is no provider, the code is [NotFound],
-// or [Unavailable] if mpreg.providers reports that a worker is restarting.
+// or [Unavailable] if mpreg.providers reports that a worker is restarting. With [WaitForRoute] and a
+// deadline, Check waits for a provider instead.
 func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	name, t := string(d), reflect.TypeFor[F]()
 	if stubOf(t) == nil {
@@ -92,12 +92,9 @@ func (d Def[F]) Check(ctx context.Context, c *Client) error {
 
 // check compares the providers of fn with a contract.
 func (c *Client) check(ctx context.Context, fn string, want *contract.Contract) error {
-	reports, err := c.describeProviders(ctx, fn)
+	reports, err := awaitProviders(ctx, c, fn, c.inquirer(), func() ([]contract.Report, error) { return c.describeProviders(ctx, fn) })
 	if err != nil {
 		return err
-	}
-	if len(reports) == 0 {
-		return c.noProvider(ctx, c.inquirer(), fn)
 	}
 	var found []incompatibility
 	var unchecked []error
@@ -214,6 +211,10 @@ func (c *Client) encodedSchema(t reflect.Type) (json.RawMessage, error) {
 //	func(context.Context, A...) (R, error)
 //	func(context.Context, A...) error
 //	func(context.Context, A...) iter.Seq2[R, error] // a stream; see Stream
+//	func(context.Context, A...) (iter.Seq2[R, error], error)
+//
+// A stream's call starts when the sequence is ranged over. So in the last form the returned error is
+// always nil, and the sequence yields any error that the function returns.
 //
 // One parameter may be an input stream: an iter.Seq2[T, error] or an [io.Reader].
 //
@@ -235,10 +236,11 @@ func Bind[F any](c *Client, fn string, stub *F) error {
 	return nil
 }
 
+const wantedForms = "want a func(context.Context, A...) ([R,] error) or a func(context.Context, A...) iter.Seq2[R, error]"
+
 // formError reports that functions of type t cannot be bound.
 func formError(action, fn string, t reflect.Type) error {
-	return fmt.Errorf("mpreg: %s %q: want a func(context.Context, A...) ([R,] error) "+
-		"or a func(context.Context, A...) iter.Seq2[R, error], got %s", action, fn, t)
+	return fmt.Errorf("mpreg: %s %q: %s, got %s", action, fn, wantedForms, t)
 }
 
 var (
@@ -255,10 +257,12 @@ func stubOf(t reflect.Type) stub {
 	if t.Kind() != reflect.Func || t.NumIn() == 0 || t.In(0) != contextType {
 		return nil
 	}
-	switch n := t.NumOut(); {
-	case n == 1 && isSequence(t.Out(0)):
+	n := t.NumOut()
+	endsInError := (n == 1 || n == 2) && t.Out(n-1) == errorType
+	switch {
+	case (n == 1 || endsInError) && isSequence(t.Out(0)):
 		return streamStub
-	case (n == 1 || n == 2) && t.Out(n-1) == errorType:
+	case endsInError:
 		return callStub
 	}
 	return nil
@@ -308,7 +312,7 @@ func streamStub(ctx context.Context, c *Client, fn string, t reflect.Type, args 
 		}
 		return nil
 	}
-	return []reflect.Value{reflect.MakeFunc(sequence, iterate)}
+	return []reflect.Value{reflect.MakeFunc(sequence, iterate), errorValue(nil)}[:t.NumOut()]
 }
 
 // errorValue returns err, which may be nil, as a reflect.Value of type error.

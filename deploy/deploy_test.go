@@ -177,6 +177,9 @@ func TestKubernetesMemory(t *testing.T) {
 	if sum > soft || soft > hard/10*9 {
 		t.Errorf("want the budgets (%d MiB) <= GOMEMLIMIT (%d MiB) <= 90%% of the limit (%d MiB)", sum/mib, soft/mib, hard/mib)
 	}
+	if graph := 32*mib + 3*setting("MPREG_MAX_PARALLEL")*8*mib + setting("MPREG_LEASE_MEMORY_BYTES"); graph > soft {
+		t.Errorf("a graph with results of 8 MiB may need %d MiB, want at most GOMEMLIMIT", graph/mib)
+	}
 	if results := 4 * setting("MPREG_MAX_MESSAGE_BYTES"); results > inFlight {
 		t.Errorf("a request that runs alone may hold %d MiB, more than MPREG_MAX_IN_FLIGHT_BYTES", results/mib)
 	}

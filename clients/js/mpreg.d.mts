@@ -65,6 +65,8 @@ interface WireCommand {
   at_each?: string[];
   require_shards?: number;
   for_each?: string[];
+  item_paths?: Record<string, (string | number)[]>;
+  after?: string[];
   optional?: {
     after_ms?: number;
     fallback?: unknown;
@@ -191,10 +193,12 @@ declare class Command {
   readonly name: string;
   readonly path: (string | number)[];
   constructor(name: string, path?: (string | number)[]);
-  /** Refers to a part of the result, as in field("user", "ids", 0). */
+  /** Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element. */
   field(...steps: (string | number)[]): Command;
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each(): Command;
+  /** Starts the command only when these have finished, or have used their fallbacks. It gets no data from them. */
+  after(...commands: Command[]): this;
   /** Adds locs (labels) that the function must have. */
   at(...locs: (string | readonly string[])[]): this;
   /** Adds locs that are preferred, but not required. */

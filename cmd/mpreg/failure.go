@@ -144,7 +144,11 @@ func (f *callFailure) write(w io.Writer) {
 	}
 	fact("function", e.Function)
 	fact("node", e.Node)
-	fact("executed", e.Executed.String())
+	executed := e.Executed.String()
+	if e.Details["partial"] == true {
+		executed += ", but other commands of the request may have run"
+	}
+	fact("executed", executed)
 	for _, key := range slices.Sorted(maps.Keys(e.Details)) {
 		fact(key, detail(key, e.Details[key]))
 	}

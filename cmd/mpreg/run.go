@@ -44,6 +44,8 @@ With "refs": "strict", strings are literals and a command lists its references i
      "at_each": ["shard=*"], "require_shards": 2}
   ]}
 
+"item_paths": {"/args/0": ["id"]} passes a field of each element instead. "after": ["files"] makes a command wait for another without using its result.
+
 Fallbacks and missing shards are reported on standard error. If that is a terminal, it also shows each command's node and progress.
 
   mpreg run request.json
@@ -72,10 +74,10 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	if c.Explain {
 		return c.explain(ctx, std.out, request)
 	}
-	response, err := c.run(ctx, std, request)
+	response, err := c.run(ctx, std, request, &waterfall.Chart{After: requestfile.Predecessors(data)})
 	if err != nil {
 		if e, ok := errors.AsType[*mpreg.Error](err); ok && isWrongRequest(e) {
-			return usageError{err} // the node found what parseRequest does not look for, such as a circle
+			return usageError{err} // the node found what requestfile.Parse does not look for, such as a cycle
 		}
 		return withoutOthers(data, err)
 	}
@@ -94,13 +96,13 @@ const namesAfter = time.Second
 
 // run runs the request. It shows its progress and writes its timeline if these are wanted, also if the
 // request fails.
-func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request) (*mpreg.Response, error) {
+func (c *runCommand) run(ctx context.Context, std stdio, request *mpreg.Request, fall *waterfall.Chart) (*mpreg.Response, error) {
 	shows := std.errDisplay != nil && c.Output == "text" && !c.Quiet
 	if !shows && c.Timeline == "" {
 		return c.do(ctx, request, true)
 	}
 	var t waterfall.Timeline
-	fall, anyEnded := &waterfall.Chart{}, false
+	anyEnded := false
 	followed := c.target
 	followed.onEvent = func(e mpreg.Event) {
 		if c.Timeline != "" {

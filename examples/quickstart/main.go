@@ -43,10 +43,15 @@ func run(ctx context.Context, stdout io.Writer) (err error) {
 	fmt.Fprintf(stdout, "shout:   %q\n", loud)
 
 	// A request can hold dependent calls. Passing a command as an argument passes
-	// its result.
+	// its result. With definitions, the types are checked before anything is sent.
+	const (
+		Words   mpreg.Def[func(context.Context, string) ([]string, error)]             = "words"
+		Longest mpreg.Def[func(context.Context, []string) (string, error)]             = "longest"
+		Shout   mpreg.Def[func(context.Context, string, shoutOptions) (string, error)] = "shout"
+	)
 	r := mpreg.NewRequest()
-	long := r.Add("longest", r.Add("words", "each runs when its inputs are ready"))
-	r.Add("shout", long, mpreg.Kwargs{"marks": 1})
+	long := Longest.Add(r, Words.Add(r, "each runs when its inputs are ready"))
+	Shout.Add(r, long, shoutOptions{Marks: 1})
 	resp, err := client.Do(ctx, r)
 	if err != nil {
 		return err

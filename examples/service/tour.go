@@ -70,8 +70,8 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 	// The two exports run in parallel. Their results go directly from the stores to
 	// the reports node, without passing through this program.
 	r := mpreg.NewRequest()
-	eu, us := r.Add(string(ExportOrders)).At(at("eu")), r.Add(string(ExportOrders)).At(at("us"))
-	sum := r.Add(string(TotalRevenue), eu, us)
+	eu, us := ExportOrders.Add(r).At(at("eu")), ExportOrders.Add(r).At(at("us"))
+	sum := TotalRevenue.Add(r, eu, us)
 	response, err := client.Do(ctx, r)
 	if err != nil {
 		return err

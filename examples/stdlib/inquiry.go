@@ -1,11 +1,21 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg"
+)
+
+// The functions of an inquiry. Nodes register them, and the request is checked against them.
+const (
+	statsDef     mpreg.Def[func(context.Context, string) (Ran[Stats], error)]                  = "stats"
+	weighDef     mpreg.Def[func(context.Context, []Ran[Stats]) (Ran[Corpus], error)]           = "weigh"
+	searchDef    mpreg.Def[func(context.Context, Corpus, int) (Ran[Found], error)]             = "search"
+	rankDef      mpreg.Def[func(context.Context, []Ran[Found], int) (Ran[Ranking], error)]     = "rank"
+	summarizeDef mpreg.Def[func(context.Context, []Hit, []Tally, Corpus) (Ran[string], error)] = "summarize"
 )
 
 // inquiry holds the request that performs a search, and its commands:
@@ -28,11 +38,11 @@ type inquiry struct {
 func newInquiry(question string, limit int) *inquiry {
 	r := mpreg.NewRequest().IncludeSummary()
 	q := &inquiry{request: r}
-	q.stats = r.Add("stats", question).AtEach("*").RequireShards(len(packages))
-	q.weigh = r.Add("weigh", q.stats)
-	q.found = r.Add("search", q.weigh.Field("result"), limit).AtEach("*").RequireShards(len(packages))
-	q.ranked = r.Add("rank", q.found, limit)
-	q.summary = r.Add("summarize", q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
+	q.stats = statsDef.Add(r, question).AtEach("*").RequireShards(len(packages))
+	q.weigh = weighDef.Add(r, q.stats)
+	q.found = searchDef.Add(r, q.weigh.Field("result"), limit).AtEach("*").RequireShards(len(packages))
+	q.ranked = rankDef.Add(r, q.found, limit)
+	q.summary = summarizeDef.Add(r, q.ranked.Field("result", "hits"), q.ranked.Field("result", "tally"), q.weigh.Field("result"))
 	r.Return(q.stats, q.weigh, q.found, q.ranked) // their results record where they ran
 	return q
 }

@@ -65,25 +65,25 @@ func newNode(cfg mpreg.Config, indexes []*Index, opts ...mpreg.ServerOption) (*m
 		return nil, err
 	}
 	errs := []error{
-		node.Register("weigh", func(ctx context.Context, stats []Ran[Stats]) Ran[Corpus] {
-			return ran(ctx, Weigh(results(stats)))
-		}),
-		node.Register("rank", func(ctx context.Context, found []Ran[Found], limit int) Ran[Ranking] {
-			return ran(ctx, Rank(results(found), limit))
-		}),
-		node.Register("summarize", func(ctx context.Context, hits []Hit, tally []Tally, c Corpus) Ran[string] {
-			return ran(ctx, Summarize(hits, tally, c))
-		}),
+		weighDef.Register(node, func(ctx context.Context, stats []Ran[Stats]) (Ran[Corpus], error) {
+			return ran(ctx, Weigh(results(stats))), nil
+		}, nil),
+		rankDef.Register(node, func(ctx context.Context, found []Ran[Found], limit int) (Ran[Ranking], error) {
+			return ran(ctx, Rank(results(found), limit)), nil
+		}, nil),
+		summarizeDef.Register(node, func(ctx context.Context, hits []Hit, tally []Tally, c Corpus) (Ran[string], error) {
+			return ran(ctx, Summarize(hits, tally, c)), nil
+		}, nil),
 	}
 	for _, ix := range indexes {
 		stats := func(ctx context.Context, question string) (Ran[Stats], error) {
 			s, err := ix.Stats(question)
 			return ran(ctx, s), err
 		}
-		search := func(ctx context.Context, c Corpus, limit int) Ran[Found] {
-			return ran(ctx, ix.Search(c, limit))
+		search := func(ctx context.Context, c Corpus, limit int) (Ran[Found], error) {
+			return ran(ctx, ix.Search(c, limit)), nil
 		}
-		errs = append(errs, node.Register("stats", stats, ix.pkg), node.Register("search", search, ix.pkg))
+		errs = append(errs, statsDef.Register(node, stats, []string{ix.pkg}), searchDef.Register(node, search, []string{ix.pkg}))
 	}
 	return node, errors.Join(errs...)
 }

@@ -28,6 +28,14 @@ const startTimeout = time.Minute
 
 const text = "workers serve functions in whatever language they were written"
 
+// A definition gives a function its Go type, whatever language provides it.
+const (
+	Words  mpreg.Def[func(context.Context, string) ([]string, error)]        = "words"
+	Survey mpreg.Def[func(context.Context, []string) (survey, error)]        = "survey"
+	List   mpreg.Def[func(context.Context, []string) (string, error)]        = "list"
+	Report mpreg.Def[func(context.Context, string, float64) (string, error)] = "report"
+)
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Stdout)
@@ -95,9 +103,9 @@ func call(ctx context.Context, stdout io.Writer, client *mpreg.Client, available
 
 	// One request uses all three languages, without saying where any command runs.
 	r := mpreg.NewRequest()
-	found := r.Add("survey", r.Add("words", text))
-	list := r.Add("list", found.Field("longest"))
-	report := r.Add("report", list, found.Field("mean"))
+	found := Survey.Add(r, Words.Add(r, text))
+	list := List.Add(r, found.Field("longest"))
+	report := Report.Add(r, list, found.Field("mean"))
 	response, err := client.Do(ctx, r)
 	if err != nil {
 		return err

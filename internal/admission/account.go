@@ -101,7 +101,7 @@ func (a *account) hasBudget() bool {
 	reserved := a.calls() * a.forecast.size
 	others := a.quota.results - a.charged
 	switch {
-	case a.forecast.size == 0:
+	case a.forecast.size == 0, a.quota.forGraphs && a.calls() == 0:
 		return true
 	case !a.clientHasBudget(a.calls()), others+2*reserved >= 2*a.limit():
 		return false

@@ -105,7 +105,8 @@ var commandSchema = object{
 		"args": anyListSchema, "kwargs": anyObjectSchema, "locs": stringListSchema,
 		"refs":   object{"type": "object", "additionalProperties": anyListSchema},
 		"prefer": stringListSchema, "key": object{"type": []string{"string", "number"}},
-		"at_each": stringListSchema, "for_each": stringListSchema,
+		"at_each": stringListSchema, "for_each": stringListSchema, "after": stringListSchema,
+		"item_paths":     object{"type": "object", "additionalProperties": anyListSchema},
 		"require_shards": object{"type": "integer", "minimum": 1},
 		"optional":       object{"type": "object", "properties": object{"after_ms": object{"type": "number"}, "fallback": object{}}},
 	},
@@ -129,7 +130,7 @@ var runOperation = object{"post": object{
 			},
 			"refs": object{
 				"type":        "string",
-				"description": `Must be "strict" if a command has prefer, key, at_each, for_each, require_shards or optional.`,
+				"description": `Must be "strict" if a command has after, prefer, key, at_each, for_each, require_shards or optional.`,
 			},
 		},
 	}}}},

@@ -71,6 +71,14 @@ func (c *collector) collectExplicit(i int) error {
 	return nil
 }
 
+func isTooLong(path []string) bool {
+	size := len(path)
+	for _, step := range path {
+		size += len(step)
+	}
+	return size > maxPathBytes || len(path) > codec.MaxDepth
+}
+
 func hasPrefix(path, outer []string) bool {
 	return len(path) >= len(outer) && slices.Equal(path[:len(outer)], outer)
 }
@@ -83,17 +91,13 @@ func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
 			WithDetail(detailPlace, pointer)
 	}
 	from, ok := c.names.find(ref.Command)
-	size := len(ref.Path)
-	for _, step := range ref.Path {
-		size += len(step)
-	}
 	switch {
 	case !ok:
 		return parsedRef{}, invalidRequest(cmd.Name, "command %q, reference at %q: the request has no command %q",
 			cmd.Name, pointer, ref.Command).WithDetail(detailPlace, pointer).WithDetail(detailReference, ref.Command)
 	case from == i:
 		return bad("a command cannot refer to its own result")
-	case size > maxPathBytes || len(ref.Path) > codec.MaxDepth:
+	case isTooLong(ref.Path):
 		return bad("result path exceeds %d bytes or %d segments", maxPathBytes, codec.MaxDepth)
 	}
 	if pointer == wire.KeyPath {

@@ -97,7 +97,7 @@ func TestExplicitBindings(t *testing.T) {
 		{Arg: -1, Kwarg: "a", Span: codec.Span{Start: 5, End: 9}, Pointer: "/kwargs/a/x", From: 1},
 		{Arg: -1, Kwarg: "b", Pointer: "/kwargs/b", From: 1},
 	}
-	if diff := cmp.Diff(want, p.Steps[0].Bindings); diff != "" {
+	if diff := cmp.Diff(want, p.Steps[0].Bindings, cmp.AllowUnexported(plan.Step{})); diff != "" {
 		t.Errorf("bindings (-want +got):\n%s", diff)
 	}
 	if !p.Steps[0].Bindings[0].Whole() || p.Steps[0].Bindings[1].Whole() {

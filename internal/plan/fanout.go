@@ -10,28 +10,19 @@ import (
 )
 
 // collectFanOut validates the fan-out options of command i and records the list that it maps over.
-func (c *collector) collectFanOut(i int, mode Mode) error {
+func (c *collector) collectFanOut(i int, mode Mode, byPointer map[string]*Binding) error {
 	cmd, step := &c.cmds[i], &c.steps[i]
 	options := cmd.Options
 	switch {
-	case options == nil:
-		return nil
 	case options.RequireShards > 0 && len(options.FanOut) == 0:
 		return invalidRequest(cmd.Name, `command %q: "require_shards" needs "at_each"`, cmd.Name)
 	case len(options.FanOut) > 0 && len(options.ForEach) > 0:
 		return invalidRequest(cmd.Name, "command %q cannot both map over a list and run at each loc; use two commands", cmd.Name)
 	case cmd.FansOut() && mode != Explicit:
 		return invalidRequest(cmd.Name, "command %q: a fan-out needs explicit references", cmd.Name)
-	case len(options.ForEach) == 0:
-		return nil
 	}
-	bindings := make(map[string]*Binding, len(step.Bindings)+1)
-	for n := range step.Bindings {
-		bindings[step.Bindings[n].Pointer] = &step.Bindings[n]
-	}
-	bindings[wire.KeyPath] = step.Key
 	for _, pointer := range options.ForEach {
-		b := bindings[pointer]
+		b := byPointer[pointer]
 		if b == nil {
 			return invalidRequest(cmd.Name, `command %q: "for_each" lists %q, which is not a key of its "refs"`, cmd.Name, pointer).
 				WithDetail(detailPlace, pointer)
@@ -40,7 +31,29 @@ func (c *collector) collectFanOut(i int, mode Mode) error {
 			return invalidRequest(cmd.Name, "command %q maps over different lists at %q and %q; a command can map over only one",
 				cmd.Name, step.List.Pointer, pointer).WithDetail(detailPlace, pointer)
 		}
-		b.Element, step.List = true, b
+		b.Element = true
+		step.List = &Binding{Pointer: pointer, From: b.From, Path: b.Path}
+	}
+	return nil
+}
+
+// collectItemPaths records which part of each element the references of command i select.
+func (c *collector) collectItemPaths(i int, byPointer map[string]*Binding) error {
+	cmd := &c.cmds[i]
+	for pointer, path := range cmd.Options.ItemPaths {
+		b := byPointer[pointer]
+		if b == nil || !b.Element {
+			return invalidRequest(cmd.Name, `command %q: "item_paths" has %q, which is not in its "for_each"`, cmd.Name, pointer).
+				WithDetail(detailPlace, pointer)
+		}
+		if isTooLong(path) {
+			return invalidRequest(cmd.Name, "command %q: the item path at %q exceeds %d bytes or %d segments",
+				cmd.Name, pointer, maxPathBytes, codec.MaxDepth).WithDetail(detailPlace, pointer)
+		}
+		if err := c.charge(i, len(path)); err != nil {
+			return err
+		}
+		b.Item = path
 	}
 	return nil
 }

@@ -21,6 +21,11 @@
 //
 // In both modes a substituted result is never itself scanned for references.
 //
+// # Order
+//
+// A command may also wait for others without using their results. Those are its predecessors, and not its inputs, so
+// they are neither kept for it nor left out of the response.
+//
 // # Fan-out
 //
 // A command that runs at each of several locs, or for each element of a list, is one step
@@ -77,7 +82,7 @@ func ModeOf(r *wire.Request) Mode {
 }
 
 // Plan is a validated request: names are unique, references resolve and there are no
-// cycles. Its fields are read-only, except that MaxValue and IsFallback may be set before
+// cycles. Its fields are read-only, and the methods that configure it must be called before
 // the first Resolve. After that it is safe for concurrent use.
 type Plan struct {
 	// Steps has one entry per command, in declaration order. Commands are identified by
@@ -108,8 +113,8 @@ type Step struct {
 	// 0 for such a command itself. A fan-out over locs counts twice: its calls are one
 	// level below its list of results.
 	Level int
-	// Inputs are the commands that this one depends on, and Consumers those that depend
-	// on it. Both are sorted and unique.
+	// Inputs are the commands whose results this one uses, and Consumers those that use its
+	// result. Both are sorted and unique.
 	Inputs, Consumers []int
 	// Bindings are ordered by argument, positional first, then by byte offset. An input
 	// has no binding if its path exceeds the maximum depth of a value.
@@ -117,8 +122,10 @@ type Step struct {
 	// Key is the result, or part of one, used as the command's routing key, or nil. It is
 	// a dependency like any other input.
 	Key *Binding
-	// List is the list that the command maps over, or nil. It is Key or one of Bindings.
+	// List is the list that the command maps over, or nil.
 	List *Binding
+
+	order *order // nil for most steps
 }
 
 // Binding connects an argument path to the result that is substituted there.
@@ -132,6 +139,9 @@ type Binding struct {
 	From    int      // the command that produces the result
 	Path    []string // object keys and array indexes within the result; empty for all of it
 	Element bool     // each call gets one element of the list there; see Step.List
+
+	Item    []string      // with Element, the path within the element; empty for all of it
+	Default *wire.Default // the value if the end of Path, or with Element that of Item, is omitted; may be nil
 
 	Source string // replaces the name of From; see Override
 }
@@ -193,7 +203,7 @@ func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, err
 // since they have no other command to refer to. It returns false if the request needs
 // full validation.
 func (p *Plan) initSingle(cmds []wire.Command, mode Mode, wanted []string) bool {
-	if len(cmds) != 1 || cmds[0].Name == "" || len(cmds[0].Refs) > 0 || cmds[0].Options.HasFanOutOptions() {
+	if len(cmds) != 1 || cmds[0].Name == "" || len(cmds[0].Refs) > 0 || cmds[0].Options.HasGraphOptions() {
 		return false
 	}
 	for _, name := range wanted {

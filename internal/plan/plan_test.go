@@ -188,7 +188,7 @@ func TestOneCommand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff([]plan.Step{{}}, p.Steps); diff != "" || p.Levels != 1 {
+		if diff := cmp.Diff([]plan.Step{{}}, p.Steps, cmp.AllowUnexported(plan.Step{})); diff != "" || p.Levels != 1 {
 			t.Errorf("%d levels, want 1; steps (-want +got):\n%s", p.Levels, diff)
 		}
 		args, kwargs, _, err := p.ResolveCommand(0, nil)

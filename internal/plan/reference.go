@@ -49,7 +49,37 @@ func (c *collector) collect(i int, mode Mode) error {
 	step.Bindings = c.bindings[bindings:len(c.bindings):len(c.bindings)]
 	step.Inputs = c.inputs[inputs:len(c.inputs):len(c.inputs)]
 	slices.Sort(step.Inputs)
-	return c.collectFanOut(i, mode)
+	if !c.cmds[i].Options.HasGraphOptions() {
+		return nil
+	}
+	return c.collectOptions(i, mode)
+}
+
+// collectOptions applies the options of command i that concern its references and its place in the graph.
+func (c *collector) collectOptions(i int, mode Mode) error {
+	step := &c.steps[i]
+	byPointer := make(map[string]*Binding, len(step.Bindings)+1)
+	for n := range step.Bindings {
+		byPointer[step.Bindings[n].Pointer] = &step.Bindings[n]
+	}
+	byPointer[wire.KeyPath] = step.Key
+	if err := c.collectFanOut(i, mode, byPointer); err != nil {
+		return err
+	}
+	if err := c.collectItemPaths(i, byPointer); err != nil {
+		return err
+	}
+	byPointer[wire.ListPath] = step.List
+	cmd := &c.cmds[i]
+	for pointer, d := range cmd.Options.Defaults {
+		b := byPointer[pointer]
+		if b == nil {
+			return invalidRequest(cmd.Name, `command %q: "defaults" has %q, which is not a key of its "refs"`, cmd.Name, pointer).
+				WithDetail(detailPlace, pointer)
+		}
+		b.Default = &d
+	}
+	return c.collectOrder(i)
 }
 
 // collectNamed collects the references of command i in names mode.
@@ -110,16 +140,21 @@ func (c *collector) scan(i int, at Binding, v codec.Value) error {
 // addInput records that command i depends on command from, and charges weight against
 // maxReferences.
 func (c *collector) addInput(i, from, weight int) error {
+	if c.usedBy[from] != i+1 {
+		c.usedBy[from] = i + 1
+		c.inputs = append(c.inputs, from)
+	}
+	return c.charge(i, weight)
+}
+
+// charge counts some references and path segments of command i against maxReferences.
+func (c *collector) charge(i, weight int) error {
 	if c.count += weight; c.count > maxReferences {
 		return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe,
 			"command %q: request exceeds the limit of %d references and path segments; split the request",
 			c.cmds[i].Name, maxReferences).
 			WithCommand(c.cmds[i].Name).
 			WithDetail(rpcerr.DetailLimit, "references").WithDetail(rpcerr.DetailMax, int64(maxReferences))
-	}
-	if c.usedBy[from] != i+1 {
-		c.usedBy[from] = i + 1
-		c.inputs = append(c.inputs, from)
 	}
 	return nil
 }

@@ -172,7 +172,7 @@ func TestNamesModeEdges(t *testing.T) {
 		{Level: 1, Inputs: []int{0}, Consumers: []int{1}, Bindings: []plan.Binding{{From: 0, Path: []string{"nothing"}}}},
 		{Level: 1, Inputs: []int{0}},
 	}
-	if diff := cmp.Diff(want, p.Steps, cmpopts.EquateEmpty()); diff != "" {
+	if diff := cmp.Diff(want, p.Steps, cmpopts.EquateEmpty(), cmp.AllowUnexported(plan.Step{})); diff != "" {
 		t.Errorf("steps (-want +got):\n%s", diff)
 	}
 	if diff := cmp.Diff([]int{1, 3}, p.Results); diff != "" || p.Levels != 3 {

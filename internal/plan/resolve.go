@@ -38,7 +38,7 @@ func (p Part) leased() bool { return p.OK && wire.LeaseOf(p.Value) != nil }
 //
 // If a referenced path does not exist, names mode keeps the string as a literal and
 // explicit mode returns a *[rpcerr.Error] with code 1006. A failed conversion has that code
-// in both modes. Arguments that would exceed MaxValue fail with code 1011 before they are
+// in both modes. Arguments that would exceed the limit of [Plan.SetMaxValue] fail with code 1011 before they are
 // allocated.
 //
 // name is the call's name in errors. overrides is nil or has one entry per binding. An entry
@@ -132,6 +132,23 @@ func (s *splicer) extract(v codec.Value, bindings []Binding, indexes []int, part
 	for k, part := range Extract(v, paths) {
 		parts[indexes[k]] = part
 	}
+}
+
+// A Document is a value whose parts can be looked up: a [codec.Value] or a *[codec.Index].
+type Document interface {
+	Get(path ...string) (codec.Value, bool)
+}
+
+// Select returns the part of a document at path, or d if the document omits it. d may be nil.
+func Select(doc Document, path []string, d *wire.Default) (p Part) {
+	p.Value, p.OK = doc.Get(path...)
+	if p.OK || d == nil {
+		return p
+	}
+	if parent, ok := doc.Get(d.Parent(path)...); ok && !parent.IsNull() {
+		return Part{d.Value, true}
+	}
+	return p
 }
 
 // PartAt is like [Extract] for one path.

@@ -64,7 +64,7 @@ func spliceBindings(
 		s := &splices[n]
 		bindings[n] = Binding{
 			Arg: s.Arg, Kwarg: s.Kwarg, Span: codec.Span{Start: s.Start, End: s.End},
-			Pointer: s.Pointer, From: n, Path: s.Path,
+			Pointer: s.Pointer, From: n, Path: s.Path, Default: s.Default,
 		}
 		problem := checkBinding(&bindings[n], args, kwargs)
 		if problem == "" && n > 0 && !bindings[n-1].before(&bindings[n]) {

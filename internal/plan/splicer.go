@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -144,6 +145,7 @@ func (s *splicer) appendSplices(splices []wire.Splice, v codec.Value, bindings [
 		}
 		if parts[n].leased() {
 			splice.Path = b.Path
+			splice.Default = b.Default
 		}
 		splices = append(splices, splice)
 	}
@@ -188,10 +190,22 @@ func (s *splicer) tooLargeError() error {
 		WithDetail(rpcerr.DetailLimit, "value_bytes").WithDetail(rpcerr.DetailMax, int64(s.max))
 }
 
+// OmittedHint ends the message about a missing field. Such a reference works until the field is first empty.
+const OmittedHint = "; if that is an empty field with omitempty, remove that option, or in Go use Def.Add"
+
 // missingPathError reports a path that does not exist in a result.
 func (s *splicer) missingPathError(b *Binding) error {
-	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has no value at %q",
-		s.command, b.argumentPath(), s.sources.source(b.From), FormatPointer(b.Path...))
+	path := FormatPointer(b.Path...)
+	if len(b.Item) > 0 {
+		path += "/*" + FormatPointer(b.Item...)
+	}
+	hint := OmittedHint
+	_, isIndex := parseIndex(path[strings.LastIndex(path, "/")+1:])
+	if isIndex || b.Default != nil {
+		hint = ""
+	}
+	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has no value at %q%s",
+		s.command, b.argumentPath(), s.sources.source(b.From), path, hint)
 }
 
 // checkReadable returns an error if p is missing only because its result cannot be decoded here.

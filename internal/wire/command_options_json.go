@@ -2,6 +2,8 @@ package wire
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
@@ -15,7 +17,10 @@ const refsStrict = "strict"
 
 // apply sets the options of c, which is command i of its request. It reports whether any is present.
 func (in *jsonOptions) apply(c *Command, i int) (present bool, err *rpcerr.Error) {
-	opts := CommandOptions{Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach}
+	opts := CommandOptions{
+		Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach,
+		ItemPaths: in.ItemPaths, Defaults: in.Defaults, After: in.After,
+	}
 	if in.Shards != nil {
 		opts.RequireShards = *in.Shards
 		if opts.RequireShards < 1 {
@@ -88,5 +93,36 @@ func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
 		}
 		dst = append(dst, '}')
 	}
+	if len(opts.After) > 0 {
+		dst = appendStrings(append(dst, `,"after":`...), opts.After)
+	}
+	dst, _ = appendByPointer(dst, "item_paths", opts.ItemPaths, func(dst []byte, p Path) ([]byte, error) { return appendStrings(dst, p), nil })
+	dst, err := appendByPointer(dst, "defaults", opts.Defaults, appendDefault)
+	if err != nil {
+		return nil, c.notExecuted(errorf(rpcerr.InvalidArgument, "cannot encode a default as JSON: %v", err))
+	}
 	return dst, nil
+}
+
+// appendByPointer appends a field whose value is an object, unless that is empty.
+func appendByPointer[V any](dst []byte, field string, m map[string]V, appendOne func([]byte, V) ([]byte, error)) (_ []byte, err error) {
+	if len(m) == 0 {
+		return dst, nil
+	}
+	dst = appendString(append(dst, ','), field)
+	separator := ":{"
+	for _, pointer := range slices.Sorted(maps.Keys(m)) {
+		dst = appendString(append(dst, separator...), pointer)
+		if dst, err = appendOne(append(dst, ':'), m[pointer]); err != nil {
+			return nil, err
+		}
+		separator = ","
+	}
+	return append(dst, '}'), nil
+}
+
+func appendDefault(dst []byte, d Default) ([]byte, error) {
+	dst = strconv.AppendInt(append(dst, `{"depth":`...), int64(d.Depth), 10)
+	dst, err := appendValue(append(dst, `,"value":`...), d.Value)
+	return append(dst, '}'), err
 }

@@ -94,7 +94,12 @@ func drawCommandOptions(t *rapid.T, fallbacks *rapid.Generator[codec.Value], aft
 	if rapid.Bool().Draw(t, "optional") {
 		m.Optional = &wire.Optional{AfterMS: after.Draw(t, "after"), Fallback: fallbacks.Draw(t, "fallback")}
 	}
-	if len(m.Prefer) == 0 && m.Key == "" && len(m.FanOut)+len(m.ForEach)+m.RequireShards == 0 && m.Optional == nil {
+	if rapid.Bool().Draw(t, "edges") {
+		m.After = rapid.SliceOfN(names, 1, 3).Draw(t, "predecessors")
+		m.ItemPaths = map[string]wire.Path{names.Draw(t, "pointer"): rapid.SliceOfN(names, 1, 3).Draw(t, "item")}
+		m.Defaults = map[string]wire.Default{"/key": {Value: fallbacks.Draw(t, "default"), Depth: rapid.IntRange(1, 3).Draw(t, "depth")}}
+	}
+	if len(m.Prefer) == 0 && m.Key == "" && !m.HasGraphOptions() && m.Optional == nil {
 		return nil
 	}
 	return m

@@ -66,6 +66,8 @@ type Splice struct {
 	Value codec.Value // a lease, or a value that shares its argument with a lease
 	Path  []string    // selects part of the leased result; empty for all of it
 
+	Default *Default // the value if the result omits Path; may be nil
+
 	// Optional is set in names mode. If Path does not exist, an optional splice is
 	// skipped; otherwise the call fails with an error that names Command and Pointer.
 	Optional bool

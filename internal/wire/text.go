@@ -98,6 +98,9 @@ func (c *textChecker) command(cmd *Command) {
 		c.checkKey(o.Key)
 		c.checkLocs(o.Prefer, &c.prefer)
 		c.checkAll("loc", o.FanOut)
+		for _, path := range o.ItemPaths {
+			c.checkAll("field", path)
+		}
 	}
 	if cmd.Kwargs == nil && cmd.Refs == nil {
 		return

@@ -115,12 +115,18 @@ func (v *vectorFetch) fetch() *wire.Fetch {
 
 // vectorOptions holds the command options in a test vector.
 type vectorOptions struct {
-	Prefer        []string `json:"prefer"`
-	Key           string   `json:"key"`
-	Each          []string `json:"at_each"`
-	ForEach       []string `json:"for_each"`
-	RequireShards int      `json:"require_shards"`
-	Optional      *struct {
+	Prefer        []string             `json:"prefer"`
+	Key           string               `json:"key"`
+	Each          []string             `json:"at_each"`
+	ForEach       []string             `json:"for_each"`
+	RequireShards int                  `json:"require_shards"`
+	After         []string             `json:"after"`
+	ItemPaths     map[string]wire.Path `json:"item_paths"`
+	Defaults      map[string]struct {
+		Value vectorValue `json:"value"`
+		Depth int         `json:"depth"`
+	} `json:"defaults"`
+	Optional *struct {
 		AfterMS  float64     `json:"after_ms"`
 		Fallback vectorValue `json:"fallback"`
 	} `json:"optional"`
@@ -131,6 +137,13 @@ func (f *vectorOptions) options() *wire.CommandOptions {
 		return nil
 	}
 	m := &wire.CommandOptions{Prefer: f.Prefer, Key: f.Key, FanOut: f.Each, ForEach: f.ForEach, RequireShards: f.RequireShards}
+	m.After, m.ItemPaths = f.After, f.ItemPaths
+	if f.Defaults != nil {
+		m.Defaults = make(map[string]wire.Default)
+	}
+	for pointer, d := range f.Defaults {
+		m.Defaults[pointer] = wire.Default{Value: d.Value.Value, Depth: d.Depth}
+	}
 	if f.Optional != nil {
 		m.Optional = &wire.Optional{AfterMS: f.Optional.AfterMS, Fallback: f.Optional.Fallback.Value}
 	}

@@ -89,11 +89,15 @@ export function runConsole(cluster, nodes, request = example) {
 
 /** Returns a form that runs the request which read returns. others are further buttons, by their texts. */
 export function requestRunner(cluster, nodes, fields, read, others = {}) {
-  const run = (settings) => cluster.with(settings).execute(read());
+  const run = (settings, _, sends) => {
+    const request = read();
+    if (Array.isArray(request?.cmds)) sends(request.cmds);
+    return cluster.with(settings).execute(request);
+  };
   const places = async (_, out) => {
     const list = await cluster.with({ timeout: 5000 }).call("mpreg.explain", read());
     out.replaceChildren(el("table", {}, el("thead", {}, el("tr", {}, ["Command", "Node", "Why"].map((t) => el("th", {}, t)))),
-      el("tbody", {}, list.map((p) => el("tr", {}, [p.command, p.node ?? "", p.why].map((t) => el("td", {}, t)))))));
+      el("tbody", {}, list.map((p) => el("tr", {}, [p.command, p.node ?? "", p.after ? `${p.why}; after ${p.after.join(", ")}` : p.why].map((t) => el("td", {}, t)))))));
   };
   return runner("Run", fields, run, nodes, { "Where would it run?": places, ...others });
 }
@@ -108,17 +112,18 @@ function runner(verb, fields, run, nodes, others = {}) {
     const { signal } = running;
     const events = [];
     let leftOut = [];
+    let cmds = [];
     const begun = performance.now();
     out.replaceChildren(el("p", { class: "hint" }, "running"));
     steps.replaceChildren();
     stop.hidden = false;
     try {
-      const result = await action({ signal, onEvent: (e) => events.push(e), onLeftOut: (list) => { leftOut = list; } }, out);
+      const result = await action({ signal, onEvent: (e) => events.push(e), onLeftOut: (list) => { leftOut = list; } }, out, (sent) => { cmds = sent; });
       if (result !== undefined) out.replaceChildren(summary(events, performance.now() - begun), ...partial(leftOut), value(result));
     } catch (e) {
       out.replaceChildren(signal.aborted ? el("p", { class: "hint" }, "canceled") : failure(e));
     }
-    if (events.length > 0) steps.replaceChildren(waterfall(events, nodes()));
+    if (events.length > 0) steps.replaceChildren(waterfall(events, nodes(), cmds));
     stop.hidden = true;
     (events.length > 0 ? steps : out).scrollIntoView({ block: "nearest" });
   };
@@ -154,5 +159,5 @@ export function failure(e) {
   const { command, node } = e.details ?? {};
   const where = command === undefined ? "" : `Command ${command}${node === undefined ? "" : ` at ${node}`}. `;
   return el("div", { role: "alert" }, el("p", { class: "failure" }, e.message),
-    e.code === undefined ? null : el("p", { class: "hint" }, `${where}Code ${e.code}. ${ran[e.executed] ?? ""}`));
+    e.code === undefined ? null : el("p", { class: "hint" }, `${where}Code ${e.code}. ${ran[e.executed] ?? ""}${e.details?.partial ? " Other commands of the request may have run." : ""}`));
 }

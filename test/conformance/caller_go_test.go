@@ -159,7 +159,13 @@ func (g goCaller) graph(r request) *mpreg.Request {
 			if slices.Contains(cmd.ForEach, place) {
 				from = from.Each()
 			}
+			for _, step := range cmd.ItemPaths[place] {
+				from = from.Field(step)
+			}
 			c.Put(place, from)
+		}
+		for _, name := range cmd.After {
+			c.After(added[name])
 		}
 		if cmd.AtEach != nil {
 			c.AtEach(cmd.AtEach...)

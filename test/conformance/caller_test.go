@@ -79,9 +79,11 @@ type command struct {
 	Optional *optional                  `json:"optional,omitempty"`
 	Input    *int                       `json:"input,omitempty"` // set by the websocket caller
 
-	AtEach        []string `json:"at_each,omitempty"`
-	ForEach       []string `json:"for_each,omitempty"`
-	RequireShards int      `json:"require_shards,omitempty"`
+	AtEach        []string            `json:"at_each,omitempty"`
+	ForEach       []string            `json:"for_each,omitempty"`
+	ItemPaths     map[string][]string `json:"item_paths,omitempty"`
+	After         []string            `json:"after,omitempty"`
+	RequireShards int                 `json:"require_shards,omitempty"`
 }
 
 type optional struct {

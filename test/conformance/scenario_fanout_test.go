@@ -42,6 +42,14 @@ func mapOverResult(c *cell) {
 	c.wantJSON(got, parseResults([]byte(`{"joined":"xxx-x-xx","doubled":["xxxxxx","xx","xxxx"],"empty":[]}`)))
 }
 
+func mapOverFields(c *cell) {
+	words := step("words", "repeat", ref{"rows"}, ref{"rows"})
+	words.ForEach = []string{"/args/0", "/args/1"}
+	words.ItemPaths = map[string][]string{"/args/0": {"text"}, "/args/1": {"counts", "1"}}
+	rows := []map[string]any{{"text": "a", "counts": []int{0, 2}}, {"text": "b", "counts": []int{0, 3}}}
+	c.wantJSON(c.do(graph(step("rows", "identity", rows), words)), parseResults([]byte(`{"words":["aa","bbb"]}`)))
+}
+
 func mapOverLargeResults(c *cell) {
 	const size = 65 << 10
 	c.wantResult(c.do(graph(

@@ -24,6 +24,21 @@ func graphLargeResult(c *cell) {
 	)), strings.Repeat("x", size))
 }
 
+func graphOrder(c *cell) {
+	first, second := c.newProbe(), c.newProbe()
+	read := step("read", "record", second.key, nil)
+	read.After = []string{"write"}
+	req, _ := c.startRunning(graph(step("write", "block", first.key), read), first)
+	c.wantUsable() // which takes as long as starting the other command would
+	c.wantRuns(second, 0)
+	first.release()
+	c.wantJSON(c.await(req), parseResults([]byte(`{"write":"done","read":"done"}`)))
+
+	c.wantError(c.do(graph(step("write", "fail", first.key, "plain"), read)), mpreg.Failed, yes)
+	c.awaitIdle()
+	c.wantRuns(second, 1)
+}
+
 func graphFailFast(c *cell) {
 	slow, gate, never := c.newProbe(), c.newProbe(), c.newProbe()
 	req, running := c.startRunning(graph(

@@ -83,11 +83,13 @@ var scenarios = []scenario{
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
 	{"graph/misspelled-put", misspelledPut, "A `Put` into a nested field that does not exist is `invalid_argument`, not executed."},
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
+	{"graph/after", graphOrder, "A command starts only when its predecessor has succeeded, and both results are returned."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
 	{"graph/chain-failure", chainFailure, "A failure within a chain names its command, and repeats or starts no other."},
 	{"graph/chain-cancel", chainCanceled, "Cancellation reaches the running command of a chain, and starts no other."},
 
 	{"fan-out/map", mapOverResult, "A command maps over a result, a field or another map, in order."},
+	{"fan-out/fields", mapOverFields, "A command takes fields of each element."},
 	{"fan-out/large-results", mapOverLargeResults, "Element results above `KeepBytes` reach the commands that use them."},
 	{"fan-out/failure", mapFails, "A failed element fails the request, and the error names it."},
 	{"fan-out/shard-list", shardList, "The response lists the shard of each result, which is the call's last loc."},

@@ -46,10 +46,13 @@ func check(err error) {
 }
 
 func searchRegions(client *mpreg.Client, query string) ([]string, error) {
+	const Search mpreg.Def[func(context.Context, string) ([]string, error)] = "search"
+	const Rank mpreg.Def[func(context.Context, ...[]string) ([]string, error)] = "rank"
+
 	r := mpreg.NewRequest()
-	eu := r.Add("search", query).At("region=eu")
-	us := r.Add("search", query).At("region=us")
-	top := r.Add("rank", eu, us)
+	eu := Search.Add(r, query).At("region=eu")
+	us := Search.Add(r, query).At("region=us")
+	top := Rank.Add(r, eu, us)
 	resp, err := client.Do(ctx, r)
 	if err != nil {
 		return nil, err

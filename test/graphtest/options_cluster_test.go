@@ -135,6 +135,7 @@ type invocation struct {
 	function, args string
 	info           mpreg.Info
 	done           <-chan struct{} // of its context
+	start          time.Time
 }
 
 // A rig is a running cluster whose functions record their calls.
@@ -215,7 +216,7 @@ func (r *rig) serve(ctx context.Context, node int, a, b any, k mpreg.Kwargs) (an
 	args := []any{a, b, kwargs}
 	r.mu.Lock()
 	g := r.graph
-	r.invocations[info.Command] = append(r.invocations[info.Command], invocation{node, info.Function, canonical(args), info, ctx.Done()})
+	r.invocations[info.Command] = append(r.invocations[info.Command], invocation{node, info.Function, canonical(args), info, ctx.Done(), time.Now()})
 	r.mu.Unlock()
 	name, _, _ := strings.Cut(info.Command, "[")
 	i := slices.IndexFunc(g.Steps, func(s *step) bool { return s.Name == name })
@@ -223,7 +224,7 @@ func (r *rig) serve(ctx context.Context, node int, a, b any, k mpreg.Kwargs) (an
 		return nil, fmt.Errorf("unexpected call %q of graph %q", info.Command, info.Headers["graph"])
 	}
 	behavior := &g.Steps[i].Behavior
-	fate, delay := behavior.fate(info.Command), time.Duration(digest(info.Command, g.ID)%4)*time.Millisecond
+	fate, delay := behavior.fate(info.Command), g.minDuration(info.Command)
 	if fate == isSlow {
 		delay = slowCall
 	}
@@ -239,6 +240,11 @@ func (r *rig) serve(ctx context.Context, node int, a, b any, k mpreg.Kwargs) (an
 		return v, mpreg.Errorf(injected, "injected failure")
 	}
 	return v, nil
+}
+
+// minDuration returns how long an ordinary call takes, unless the layout is calm.
+func (g *graph) minDuration(call string) time.Duration {
+	return time.Duration(digest(call, g.ID)%4) * time.Millisecond
 }
 
 // followers returns how many calls of the latest request came to another node together with an earlier one. Such
@@ -265,9 +271,9 @@ func (g *graph) request() *mpreg.Request {
 	source := func(from *ref) mpreg.Source {
 		switch c := commands[from.From]; {
 		case from.Each && from.Path == nil:
-			return c.Each()
+			return c.Each().Field(list(from.Item)...)
 		case from.Each:
-			return c.Field(list(from.Path)...).Each()
+			return c.Field(list(from.Path)...).Each().Field(list(from.Item)...)
 		case from.Path == nil:
 			return c
 		default:
@@ -291,6 +297,9 @@ func (g *graph) request() *mpreg.Request {
 			c.Put("put", source(s.Put))
 		}
 		s.applyOptions(c)
+		for _, i := range s.After {
+			c.After(commands[i])
+		}
 		if commands = append(commands, c); s.Returned {
 			r.Return(c)
 		}

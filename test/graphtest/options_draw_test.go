@@ -124,8 +124,13 @@ func (g *generator) step(name string, m *model) *step {
 	}
 	g.drawArguments(s, m, each)
 	g.drawRouting(s, m, each)
+	for i, earlier := range m.Steps {
+		if g.chance(12) && (earlier.Returned || !g.layout.Crash) { // the lost result of a predecessor is not recomputed
+			s.After = append(s.After, i)
+		}
+	}
 	if each != nil && s.list() == nil {
-		s.Args[0] = each
+		s.Args[0] = g.itemOf(m, each)
 	}
 	if g.chance(25) || g.mistake(30) {
 		s.Optional = &optional{Timeout: g.chance(50) && !g.layout.Crash, Fallback: g.literal(2)}
@@ -165,7 +170,7 @@ func (g *generator) drawShards(s *step, m *model) {
 func (g *generator) drawArguments(s *step, m *model, each *ref) {
 	leaf := func() any {
 		if each != nil && g.chance(40) {
-			return each
+			return g.itemOf(m, each)
 		}
 		if r := g.ref(m, func(any) bool { return true }); r != nil && g.chance(45) {
 			return r
@@ -221,6 +226,8 @@ func (g *generator) drawRouting(s *step, m *model, each *ref) {
 		v, _ := m.steps[each.From].part(each.Path)
 		if items, _ := v.([]any); g.mistake(50) || !slices.ContainsFunc(items, func(v any) bool { return !isKey(v) }) {
 			s.Key = each
+		} else if g.chance(30) {
+			s.Key = g.itemOf(m, each)
 		}
 	}
 }
@@ -235,6 +242,19 @@ func (g *generator) list(m *model) *ref {
 		r.Each = true
 	}
 	return r
+}
+
+// itemOf draws a part of each element. One element has that part, and the others may lack it.
+func (g *generator) itemOf(m *model, each *ref) *ref {
+	r := *each
+	v, _ := m.steps[r.From].part(r.Path)
+	g.descend(&v)
+	for g.chance(60) {
+		if step, ok := g.descend(&v); ok {
+			r.Item = append(r.Item, step)
+		}
+	}
+	return &r
 }
 
 // ref draws a reference, usually to a part that exists and is suitable. It returns nil if it finds none.

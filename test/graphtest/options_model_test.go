@@ -32,6 +32,7 @@ type step struct {
 	RequireShards  int
 	Key            any // nil, a string, an int or a *ref
 	Optional       *optional
+	After          []int
 	Returned       bool
 	Behavior       behavior
 }
@@ -46,6 +47,7 @@ type ref struct {
 	From int
 	Path []string
 	Each bool
+	Item []string // with Each, the path within the element
 }
 
 // refs returns all references of s.
@@ -88,8 +90,9 @@ func (g *graph) returns(i int) bool { return g.Steps[i].Returned || len(g.consum
 
 // mayFail reports whether step i is optional, explicitly or implicitly.
 func (g *graph) mayFail(i int) bool {
+	awaited := slices.ContainsFunc(g.Steps, func(s *step) bool { return slices.Contains(s.After, i) })
 	return g.Steps[i].Optional != nil ||
-		!g.returns(i) && !slices.ContainsFunc(g.consumers(i), func(j int) bool { return !g.mayFail(j) })
+		!awaited && !g.returns(i) && !slices.ContainsFunc(g.consumers(i), func(j int) bool { return !g.mayFail(j) })
 }
 
 // A failure is an expected error. It has several codes if timing decides among them.
@@ -180,9 +183,13 @@ func (m *model) fails() bool {
 
 func (m *model) evaluateStep(i int) *evaluation {
 	s, e := m.Steps[i], &evaluation{fallbacks: map[string]bool{}}
+	earlier := slices.Clone(s.After)
 	for _, r := range s.refs() {
-		e.level = max(e.level, m.steps[r.From].level+1)
-		if m.steps[r.From].state >= fatal {
+		earlier = append(earlier, r.From)
+	}
+	for _, from := range earlier {
+		e.level = max(e.level, m.steps[from].level+1)
+		if m.steps[from].state >= fatal {
 			e.state = skipped
 		}
 	}
@@ -361,7 +368,7 @@ func (r *ref) pathAt(position int) []string {
 	if !r.Each {
 		return r.Path
 	}
-	return append(slices.Clone(r.Path), strconv.Itoa(position))
+	return slices.Concat(r.Path, []string{strconv.Itoa(position)}, r.Item)
 }
 
 // arguments returns both arguments and the keywords of a call, or false if a referenced part is missing.

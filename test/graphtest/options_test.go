@@ -292,11 +292,30 @@ func (c *trial) checkCalls() {
 			}
 			for _, inv := range got {
 				c.checkInvocation(c.Steps[i], call, inv)
+				c.checkOrder(c.Steps[i], inv)
 			}
 		}
 	}
 	for name, got := range rest {
 		c.Errorf("%s must not run, but ran on node %d with %.600s", name, got[0].node, got[0].args)
+	}
+}
+
+// checkOrder checks that all calls of the predecessors of s had ended when one of its own began.
+func (c *trial) checkOrder(s *step, got invocation) {
+	if c.Calm || c.crashed {
+		return
+	}
+	c.rig.mu.Lock()
+	defer c.rig.mu.Unlock()
+	for _, i := range s.After {
+		for _, call := range c.steps[i].calls {
+			for _, earlier := range c.rig.invocations[call.name] {
+				if early := earlier.start.Add(c.minDuration(call.name)).Sub(got.start); early > 0 {
+					c.Errorf("%s began %v before the end of %s, want it to wait", got.info.Command, early, call.name)
+				}
+			}
+		}
 	}
 }
 

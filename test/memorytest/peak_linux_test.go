@@ -21,7 +21,7 @@ const nodeVariable = "MPREG_TEST_MEMORY_NODE"
 
 func TestMain(m *testing.M) {
 	if role := os.Getenv(roleVariable); role != "" {
-		if err := playUploadRole(role); err != nil {
+		if err := playRole(role); err != nil {
 			panic(err)
 		}
 		return

@@ -22,11 +22,14 @@ import (
 // roleVariable makes the test binary act as a node, or as a caller with the named protocol.
 const roleVariable = "MPREG_TEST_UPLOAD_ROLE"
 
-// playUploadRole runs one process of the upload test.
-func playUploadRole(role string) (err error) {
-	if role == "node" {
+// playRole runs one process of a test.
+func playRole(role string) (err error) {
+	switch role {
+	case "node":
 		err = serve(os.Args[1:])
-	} else {
+	case "graph":
+		err = serveGraphs(os.Args[1:])
+	default:
 		err = call(role, os.Args[1], os.Args[2])
 	}
 	if err != nil {
@@ -63,6 +66,11 @@ func serve(peers []string) error {
 	if err != nil {
 		return err
 	}
+	return serveUntilSignal(s)
+}
+
+// serveUntilSignal reports the URL of a node, and runs it until SIGTERM.
+func serveUntilSignal(s *mpreg.Server) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	go func() {

@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"context"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -19,17 +20,22 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
-// TestFanOutRejected checks that a node of an early release rejects for_each and require_shards, in both
+// TestNewerOptionsRejected checks that a released node rejects the command options that it lacks, in both
 // protocols, before it runs any command of the request.
-func TestFanOutRejected(t *testing.T) {
-	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
+func TestNewerOptionsRejected(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
 		n := serve(t, old, "old-1", settings{})
 		client := nodetest.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
-		for name, build := range map[string]func(r *mpreg.Request){
-			"for_each":                func(r *mpreg.Request) { r.Add("tick", r.Add("echos", r.Add("tick")).Each()) },
-			"require_shards":          func(r *mpreg.Request) { r.Add("tick", r.Add("tick")).AtEach("old-1").RequireShards(1) },
-			"require_shards, as CALL": func(r *mpreg.Request) { r.Add("tick").AtEach("old-1").RequireShards(1) },
-		} {
+		requests := map[string]func(r *mpreg.Request){
+			"after":      func(r *mpreg.Request) { r.Add("tick").After(r.Add("tick")) },
+			"item_paths": func(r *mpreg.Request) { r.Add("tick", r.Add("echos", []any{r.Add("tick")}).Each().Field(0)) },
+		}
+		if old.early {
+			requests["for_each"] = func(r *mpreg.Request) { r.Add("tick", r.Add("echos", r.Add("tick")).Each()) }
+			requests["require_shards"] = func(r *mpreg.Request) { r.Add("tick", r.Add("tick")).AtEach("old-1").RequireShards(1) }
+			requests["require_shards, as CALL"] = func(r *mpreg.Request) { r.Add("tick").AtEach("old-1").RequireShards(1) }
+		}
+		for name, build := range requests {
 			r := mpreg.NewRequest()
 			build(r)
 			_, err := client.Do(t.Context(), r)
@@ -79,9 +85,28 @@ func TestFanOutOnReleasedNodes(t *testing.T) {
 				client := nodetest.Connect(t, coordinator.URL(), mpreg.WithCodec(c), mpreg.Timeout(patience))
 				checkSmallElements(t, client)
 				checkLargeElements(t, coordinator, client)
+				checkTypedGraph(t, client)
 			})
 		}
 	})
+}
+
+// checkTypedGraph takes a field of each of some results: a small one that omits it, and a large one that stays on its node.
+func checkTypedGraph(t *testing.T, client *mpreg.Client) {
+	t.Helper()
+	type row struct {
+		N       int `json:"n,omitempty"`
+		Padding string
+	}
+	const same mpreg.Def[func(context.Context, row) (row, error)] = "same"
+	r := mpreg.NewRequest()
+	rows := same.Add(r, r.Add("echos", row{}, row{2, strings.Repeat("x", 100<<10)}).Each())
+	sums := r.Add("add", rows.Each().Field("n"), 10).After(r.Add("add", 1, 2))
+	response, err := client.Do(t.Context(), r)
+	testkit.Must(t, err)
+	if got, err := mpreg.Get[[]int](response, sums); err != nil || !slices.Equal(got, []int{10, 12}) {
+		t.Errorf("got %v, %v; want [10 12]", got, err)
+	}
 }
 
 // TestFanOutByReleasedCoordinator checks that a released coordinator can run the elements of its fan-outs on

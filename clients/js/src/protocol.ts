@@ -29,6 +29,8 @@ export interface WireCommand {
   at_each?: string[];
   require_shards?: number;
   for_each?: string[];
+  item_paths?: Record<string, (string | number)[]>;
+  after?: string[];
   optional?: { after_ms?: number; fallback?: unknown };
   /** @internal */
   input?: number;

@@ -31,7 +31,7 @@ export class Command {
   readonly path: (string | number)[];
   #request?: Request;
   #wire?: WireCommand;
-  #each = false;
+  #item?: Path; // after each(), the path within each element
 
   constructor(name: string, path: (string | number)[] = []) {
     this.name = name;
@@ -49,17 +49,34 @@ export class Command {
     return command;
   }
 
-  /** Refers to a part of the result, as in field("user", "ids", 0). */
+  /** @internal */
+  static select(command: Command, result: unknown): unknown {
+    const part = (command.path ?? []).reduce(partOf, result);
+    const item = command instanceof Command ? unwrap(command).#item : undefined;
+    return item?.length && Array.isArray(part) ? part.map((element) => item.reduce<unknown>(partOf, element)) : part;
+  }
+
+  /** Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element. */
   field(...steps: (string | number)[]): Command {
-    if (unwrap(this).#each) throw new TypeError("field() cannot follow each()");
-    return unwrap(this).#reference([...this.path, ...steps]);
+    const self = unwrap(this);
+    return self.#item ? self.#reference(this.path, [...self.#item, ...steps]) : self.#reference([...this.path, ...steps]);
   }
 
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each(): Command {
-    const reference = unwrap(this).#reference(this.path);
-    reference.#each = true;
-    return reference;
+    if (unwrap(this).#item?.length) throw new TypeError("a command can map over only one list");
+    return unwrap(this).#reference(this.path, []);
+  }
+
+  /** Starts the command only when these have finished, or have used their fallbacks. It gets no data from them. */
+  after(...commands: Command[]): this {
+    const wire = unwrap(this).#own();
+    for (const command of commands) {
+      if (!(command instanceof Command)) throw new TypeError("after() takes commands");
+      unwrap(this).#checkRequest(unwrap(command));
+    }
+    if (commands.length > 0) wire.after = [...(wire.after ?? []), ...commands.map(({ name }) => name)];
+    return this;
   }
 
   /** Adds locs (labels) that the function must have. */
@@ -91,6 +108,7 @@ export class Command {
     delete wire.refs?.["/key"];
     wire.for_each = wire.for_each?.filter((pointer) => pointer !== "/key");
     if (wire.for_each?.length === 0) wire.for_each = undefined;
+    delete wire.item_paths?.["/key"];
     wire.key = (unwrap(this).#withReferences(key, "key") as WireCommand["key"]) ?? undefined;
     return this;
   }
@@ -105,10 +123,15 @@ export class Command {
     return this;
   }
 
-  #reference(path: Path): Command {
+  #reference(path: Path, item?: Path): Command {
     const reference = new Command(this.name, path);
     reference.#request = this.#request;
+    reference.#item = item;
     return reference;
+  }
+
+  #checkRequest(other: Command): void {
+    if (other.#request && other.#request !== this.#request) throw new TypeError(`command "${other.name}" belongs to another request`);
   }
 
   #own(): WireCommand {
@@ -126,10 +149,11 @@ export class Command {
   #withReferences(value: unknown, field: string): unknown {
     const wire = this.#own();
     return snapshot(value, field, (source, path) => {
-      if (source.#request && source.#request !== this.#request) throw new TypeError(`command "${source.name}" belongs to another request`);
+      this.#checkRequest(source);
       const pointer = pointerTo(path);
       (wire.refs ??= {})[pointer] = [source.name, ...source.path];
-      if (source.#each) (wire.for_each ??= []).push(pointer);
+      if (source.#item) (wire.for_each ??= []).push(pointer);
+      if (source.#item?.length) (wire.item_paths ??= {})[pointer] = source.#item;
     });
   }
 }
@@ -164,7 +188,7 @@ function resultsOf({ r, left_out, shards }: Incoming): Results {
   const own = <T,>(values: Record<string, T> | null | undefined, command: Command | string) =>
     values && Object.hasOwn(values, nameOf(command)) ? values[nameOf(command)] : undefined;
   const leftOut = (left_out ?? []).map((part) => ({ ...part, error: fromWire(part.error) }));
-  const result = (command: Command | string) => (typeof command === "string" ? [] : (command.path ?? [])).reduce(partOf, own(r, command));
+  const result = (command: Command | string) => (typeof command === "string" ? own(r, command) : Command.select(command, own(r, command)));
   return Object.assign(<T,>(command: Command | string) => result(command) as T, {
     leftOut,
     shards: (command: Command | string) => own(shards, command) ?? [],
@@ -259,8 +283,8 @@ export class Request<Paths = Untyped> {
 
 // Older nodes reject strict mode, so only requests that need it use it.
 function needsStrict(command: WireCommand): boolean {
-  const { key, prefer, at_each, require_shards, for_each, optional, input, refs } = command;
-  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? input ?? refs?.["/key"]) !== undefined;
+  const { key, prefer, at_each, require_shards, for_each, optional, input, after, refs } = command;
+  return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? input ?? after ?? refs?.["/key"]) !== undefined;
 }
 
 /** Applies the settings key and prefer to the commands that have none of their own. */

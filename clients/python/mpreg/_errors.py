@@ -38,7 +38,8 @@ class Error(Exception):
         return executed
 
     def __str__(self) -> str:
-        return f"{self.message} (code {self.code}, executed: {self.executed})"
+        others = ", but other commands of the request may have run" if self.details.get("partial") is True else ""
+        return f"{self.message} (code {self.code}, executed: {self.executed}{others})"
 
     def __reduce__(self) -> tuple[Any, ...]:
         # The default calls the constructor with self.args, which fails and hangs a multiprocessing pool.

@@ -16,7 +16,7 @@ from ._values import Arguments, Reference, Source
 
 _NAME_PREFIX = 200  # characters of a function's name; a command's name may have 256
 # Nodes that predate strict mode reject it, so only requests with one of these fields ask for it.
-_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional", "input"))
+_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional", "input", "after"))
 
 
 class Command(Reference):
@@ -29,16 +29,17 @@ class Command(Reference):
     def __init__(self, name: str, path: tuple[str | int, ...] = ()) -> None:
         self.name = name
         self._path = path
-        self._each = False
+        self._item: tuple[str | int, ...] | None = None  # after each(), the path within each element
         self._owner: object = None  # identifies the request
         self._fields: dict[str, Any] | None = None  # of the wire message; None for a part of a result
 
     def __getitem__(self, step: str | SupportsIndex) -> Command:
-        if self._each:
-            raise TypeError("cannot select a part of each element; pass the whole element to the function")
         if not isinstance(step, str | SupportsIndex):
             raise TypeError(f"a part of a result is selected by a string or an integer, not by {type(step).__name__}")
-        return self._derive((*self._path, step if isinstance(step, str) else operator.index(step)), each=False)
+        key = step if isinstance(step, str) else operator.index(step)
+        if self._item is None:
+            return self._derive((*self._path, key), None)
+        return self._derive(self._path, (*self._item, key))
 
     def __iter__(self) -> NoReturn:
         # Python would otherwise iterate forever through __getitem__.
@@ -46,13 +47,29 @@ class Command(Reference):
 
     def __repr__(self) -> str:
         steps = "".join(f"[{step!r}]" for step in self._path)
-        return f"Command({self.name!r}){steps}{'.each()' if self._each else ''}"
+        if self._item is not None:
+            steps += ".each()" + "".join(f"[{step!r}]" for step in self._item)
+        return f"Command({self.name!r}){steps}"
 
     def each(self) -> Command:
-        """Stands for each element of this list. A command that takes it is called once per element."""
-        if self._each:
+        """Stands for each element of this list. A command that takes it is called once per element.
+
+        each()["key"] stands for a part of each element.
+        """
+        if self._item is not None:
             raise TypeError("a command can map over only one list")
-        return self._derive(self._path, each=True)
+        return self._derive(self._path, ())
+
+    def after(self, *commands: Command) -> Command:
+        """Starts the command only when these have finished, or have used their fallbacks. It gets no data from them."""
+        fields = self._own_fields()
+        for command in commands:
+            if not isinstance(command, Command):
+                raise TypeError(f"after takes commands, not {type(command).__name__}")
+            _check_owner(command, self._owner)
+        if commands:
+            fields["after"] = [*fields.get("after", ()), *(command.name for command in commands)]
+        return self
 
     def at(self, *locs: str) -> Command:
         """Runs the command where its function has these locs too."""
@@ -99,9 +116,9 @@ class Command(Reference):
         self._own_fields()["optional"] = optional
         return self
 
-    def _derive(self, path: tuple[str | int, ...], each: bool) -> Command:
+    def _derive(self, path: tuple[str | int, ...], item: tuple[str | int, ...] | None) -> Command:
         derived = Command(self.name, path)
-        derived._owner, derived._each = self._owner, each
+        derived._owner, derived._item = self._owner, item
         return derived
 
     def _own_fields(self) -> dict[str, Any]:
@@ -115,8 +132,10 @@ def _refer(fields: dict[str, Any], owner: object, pointer: str, source: Command)
     _check_owner(source, owner)
     _unrefer(fields, pointer)
     fields.setdefault("refs", {})[pointer] = [source.name, *source._path]
-    if source._each:
+    if source._item is not None:
         fields.setdefault("for_each", []).append(pointer)
+    if source._item:
+        fields.setdefault("item_paths", {})[pointer] = list(source._item)
 
 
 def _unrefer(fields: dict[str, Any], pointer: str) -> None:
@@ -124,6 +143,8 @@ def _unrefer(fields: dict[str, Any], pointer: str) -> None:
         fields["for_each"].remove(pointer)
         if not fields["for_each"]:
             del fields["for_each"]
+        if fields.get("item_paths", {}).pop(pointer, None) and not fields["item_paths"]:
+            del fields["item_paths"]
 
 
 def _check_owner(command: Command, owner: object) -> None:
@@ -228,14 +249,13 @@ class Results(dict[str, Any]):
 
     def __getitem__(self, command: Command | str) -> Any:
         value = super().__getitem__(_name(command))
-        for step in command._path if isinstance(command, Command) else ():
-            if isinstance(value, str | bytes):  # which Python could index
-                raise KeyError(command)
-            try:
-                value = value[str(step) if isinstance(value, dict) and step not in value else step]
-            except (LookupError, TypeError):
-                raise KeyError(command) from None
-        return value
+        if not isinstance(command, Command):
+            return value
+        try:
+            value = _select(value, command._path)
+            return [_select(element, command._item) for element in value or ()] if command._item else value
+        except (LookupError, TypeError):
+            raise KeyError(command) from None
 
     def __contains__(self, command: object) -> bool:
         return self.get(command, self) is not self if isinstance(command, Command) else super().__contains__(command)
@@ -254,6 +274,14 @@ class Results(dict[str, Any]):
     def missing(self, command: Command | str) -> list[str]:
         """Returns the shards, patterns or element indexes of a fan-out that have no result of their own."""
         return [entry.loc for entry in self.left_out if entry.name == _name(command) and entry.loc]
+
+
+def _select(value: Any, path: tuple[str | int, ...]) -> Any:
+    for step in path:
+        if isinstance(value, str | bytes):  # which Python could index
+            raise KeyError(step)
+        value = value[str(step) if isinstance(value, dict) and step not in value else step]
+    return value
 
 
 def _name(command: Command | str) -> str:

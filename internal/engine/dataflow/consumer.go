@@ -54,26 +54,38 @@ func (c *Consumer) Resolve() (in job.Inputs, err error) {
 }
 
 // overrides returns the inputs that the plan cannot resolve by itself, or nil if there are none.
-func (c *Consumer) overrides(step *plan.Step) []*plan.Override {
-	if !c.table.fansOut {
-		return nil
-	}
-	overrides := make([]*plan.Override, len(step.Bindings))
+func (c *Consumer) overrides(step *plan.Step) (overrides []*plan.Override) {
 	for n := range step.Bindings {
-		b := &step.Bindings[n]
-		switch own, source := c.Record.parent, c.table.records[b.From].list; {
-		case b.Element:
-			overrides[n] = own.item(c.Record.position, source)
-		case own != nil && own.shared[n] != nil:
-			overrides[n] = own.shared[n]
-		case source == nil:
-		case source.feeds(c.Record.Index, b):
-			overrides[n] = source.feed()
-		default:
-			overrides[n] = source.input(b.Path)
+		o := c.override(n, &step.Bindings[n])
+		if o == nil {
+			continue
 		}
+		if overrides == nil {
+			overrides = make([]*plan.Override, len(step.Bindings))
+		}
+		overrides[n] = o
 	}
 	return overrides
+}
+
+// override returns the input for b, which is binding n of the command, or nil to leave it to the plan.
+func (c *Consumer) override(n int, b *plan.Binding) (o *plan.Override) {
+	t := c.table
+	switch own, source := c.Record.parent, t.records[b.From].list; {
+	case b.Element:
+		return own.item(c.Record.position, source, b)
+	case own != nil && own.shared[n] != nil:
+		return own.shared[n]
+	case source == nil:
+	case source.feeds(c.Record.Index, b):
+		return source.feed()
+	default:
+		o = source.input(b.Path, b.Default)
+	}
+	if o == nil && t.selects(b) && wire.LeaseOf(t.Result(b.From)) == nil {
+		return &plan.Override{Part: t.field(b)}
+	}
+	return o
 }
 
 // routingKey returns the hashed key that comes from a result. A key is only a hint, so a fallback that has none
@@ -82,7 +94,7 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	var part plan.Part
 	switch own := c.Record.parent; {
 	case ref.Element:
-		part = own.item(c.Record.position, c.table.records[ref.From].list).Part
+		part = own.item(c.Record.position, c.table.records[ref.From].list, ref.Binding).Part
 	case own != nil:
 		part = own.key
 	default:
@@ -95,12 +107,16 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 		return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot take a routing key from %s: %v", ref, err)
 	}
 	if ref.Element {
-		ref.Binding = &plan.Binding{From: ref.From, Path: append(slices.Clip(ref.Path), strconv.Itoa(c.Record.position))}
+		ref.Binding = &plan.Binding{From: ref.From, Path: slices.Concat(ref.Path, []string{strconv.Itoa(c.Record.position)}, ref.Item)}
 	}
 	if ref.isFallback() {
 		return 0, nil
 	}
-	return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "invalid routing key: %s is not a number or a non-empty string", ref)
+	hint := ""
+	if !part.OK {
+		hint = plan.OmittedHint
+	}
+	return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "invalid routing key: %s is not a number or a non-empty string%s", ref, hint)
 }
 
 // Recover recomputes the input that err reports as lost. It returns nil if the command may be dispatched
@@ -186,13 +202,7 @@ type reference struct {
 	*plan.Binding
 }
 
-func (r reference) read() plan.Part {
-	v := r.table.Value(r.From)
-	if len(r.Path) == 0 {
-		return plan.Part{Value: v, OK: true}
-	}
-	return plan.Extract(v, [][]string{r.Path})[0]
-}
+func (r reference) read() plan.Part { return r.table.field(r.Binding) }
 
 // isFallback reports whether the part lies in a fallback.
 func (r reference) isFallback() bool {

@@ -71,7 +71,7 @@ func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
 		return nil, 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: %v", r, err)
 	}
 	if !part.OK && !r.isFallback() {
-		return nil, 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: no such field", r)
+		return nil, 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot map over %s: no such field%s", r, plan.OmittedHint)
 	}
 	items, tooMany, ok := plan.Split(part.Value, wire.MaxElements)
 	switch {
@@ -92,7 +92,7 @@ func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
 		if b.Element || len(b.Path) == 0 {
 			continue
 		}
-		if source := t.records[b.From].list; source == nil || source.input(b.Path) == nil {
+		if source := t.records[b.From].list; source == nil || source.input(b.Path, b.Default) == nil {
 			bySource[b.From] = append(bySource[b.From], n)
 		}
 	}
@@ -108,6 +108,9 @@ func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
 			paths[k] = step.Bindings[n].Path
 		}
 		for k, part := range plan.Extract(v, paths) {
+			if b := &step.Bindings[numbers[k]]; !part.OK && b.Default != nil {
+				part = t.field(b)
+			}
 			if part.OK && (!leased || int64(len(part.Value.Bytes())) <= t.job.Node.Config.KeepBytes) { // a node fetches a large one once
 				shared[numbers[k]] = &plan.Override{Part: part}
 			}

@@ -14,8 +14,8 @@ import (
 )
 
 // An optional command that fails or times out does not fail its request: a fallback replaces its
-// result. A command is also optional if all its consumers are and the caller does not get its result.
-// Such a command has no fallback, so its failure propagates to the first consumer that has one.
+// result. A command is also optional if all its consumers are, the caller does not get its result, and it has no
+// successors. Such a command has no fallback, so its failure propagates to the first consumer that has one.
 
 // Fallbacks tracks the optional commands of a request, and what its response leaves out.
 type Fallbacks struct {
@@ -56,8 +56,9 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 	for _, level := range slices.Backward(byLevel) { // visit consumers before their inputs
 		for _, i := range level {
 			used := p.Steps[i].Consumers
-			f.optional[i] = commands[i].Optional() != nil ||
-				!f.isWanted(i) && !slices.ContainsFunc(used, func(by int) bool { return !f.optional[by] })
+			hasRequiredUse := slices.ContainsFunc(used, func(by int) bool { return !f.optional[by] })
+			needed := hasRequiredUse || f.isWanted(i) || len(p.Steps[i].Successors()) > 0
+			f.optional[i] = commands[i].Optional() != nil || !needed
 		}
 	}
 	p.SetFallbacks(f.failed)

@@ -3,6 +3,7 @@ package dataflow
 import (
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
@@ -204,45 +205,51 @@ func (l *List) position(path []string) (int, bool) {
 	return n, err == nil && n >= 0 && n < l.count && strconv.Itoa(n) == path[0]
 }
 
-// item returns the argument of an element of a map. source is the list that l maps over, if that is a fan-out's.
-func (l *List) item(position int, source *List) *plan.Override {
+// item returns what b selects of an element of a map. source is the fan-out whose result b refers to, or nil.
+func (l *List) item(position int, source *List, b *plan.Binding) *plan.Override {
+	if source != nil && len(b.Item) > 0 { // the element may lie in a fallback, which need not have the field
+		if o := source.input(slices.Concat(b.Path, []string{strconv.Itoa(position)}, b.Item), b.Default); o != nil {
+			return o
+		}
+	}
 	if source != nil && source.leased {
-		return source.elementInput(position, nil)
+		return source.elementInput(position, nil, nil)
 	}
 	l.table.mu.Lock()
-	defer l.table.mu.Unlock()
-	if position >= len(l.items) {
+	items := l.items
+	l.table.mu.Unlock()
+	if position >= len(items) {
 		return new(plan.Override) // released
 	}
-	return &plan.Override{Part: plan.Part{Value: l.items[position], OK: true}}
+	return &plan.Override{Part: fieldOf(items[position], b.Item, b.Default)}
 }
 
-// input returns the part at path of the fan-out's result. It returns nil if the plan can read that from the stored
-// result.
-func (l *List) input(path []string) *plan.Override {
+// input returns the part at path of the fan-out's result, or d if that omits it. It returns nil if the part can be read from
+// the stored result.
+func (l *List) input(path []string, d *wire.Default) *plan.Override {
 	position, ok := l.position(path)
 	switch {
 	case ok && l.failed[position]:
-		v, _ := l.names.Command.Optional().Fallback.Get(path[1:]...) // null if the fallback lacks the field
+		v := plan.Select(l.names.Command.Optional().Fallback, path[1:], d).Value // null if the fallback lacks the field
 		return &plan.Override{Part: plan.Part{Value: v, OK: true}}
 	case !l.leased:
 		return nil
 	case ok:
-		return l.elementInput(position, path[1:])
+		return l.elementInput(position, path[1:], d)
 	case len(path) > 0:
 		return new(plan.Override)
 	}
 	elements := make([]plan.Override, l.count)
 	complete := true
 	for i := range elements {
-		elements[i] = *l.elementInput(i, nil)
+		elements[i] = *l.elementInput(i, nil, nil)
 		complete = complete && elements[i].OK
 	}
 	return &plan.Override{Part: plan.Part{OK: complete}, Codec: l.table.job.Codec, Elements: elements}
 }
 
-// elementInput returns the part at path of an element's result.
-func (l *List) elementInput(position int, path []string) *plan.Override {
+// elementInput returns the part at path of an element's result, or d if that omits it.
+func (l *List) elementInput(position int, path []string, d *wire.Default) *plan.Override {
 	var v codec.Value
 	l.table.mu.Lock()
 	ok := position < l.count && l.elements != nil
@@ -256,7 +263,7 @@ func (l *List) elementInput(position int, path []string) *plan.Override {
 	case wire.LeaseOf(v) != nil:
 		return &plan.Override{Part: plan.Part{Value: v, OK: true}, Source: l.names.Name(position), Path: path}
 	case ok && len(path) > 0:
-		return &plan.Override{Part: plan.PartAt(v, path)}
+		return &plan.Override{Part: fieldOf(v, path, d)}
 	}
 	return &plan.Override{Part: plan.Part{Value: v, OK: ok}}
 }

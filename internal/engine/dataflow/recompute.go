@@ -147,8 +147,11 @@ func (c *recomputer) rerun(ctx context.Context, r *Record, gone *loss) error {
 	t := c.table
 	cmd := t.command(r)
 	if !t.get(r).idempotent {
-		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,
-			"result of %q %s and cannot be recomputed: function %q is not idempotent", cmd.Name, gone, cmd.Function).
+		reason := fmt.Sprintf("function %q is not idempotent", cmd.Function)
+		if len(t.job.Plan.Steps[r.Index].Successors()) > 0 {
+			reason = "another command must run after it"
+		}
+		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "result of %q %s and cannot be recomputed: %s", cmd.Name, gone, reason).
 			WithDetail(rpcerr.DetailLostResult, cmd.Name)
 	}
 	for _, index := range t.job.Plan.Steps[r.Index].Inputs {

@@ -38,6 +38,7 @@ type Record struct {
 	// Guarded by Table.mu.
 	stored
 	value     *codec.Value // the value itself if it is leased locally and this node needs it; else nil
+	fields    *codec.Index // of the value; nil until it is needed
 	heldBytes int64        // bytes held here until the response or the release
 	list      *List        // set once, when a fan-out command is expanded
 }

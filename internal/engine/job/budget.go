@@ -16,6 +16,9 @@ import (
 //
 // A single command holds its reservation until the response. A command of a graph has one only while it runs, and the
 // graph accounts for the result afterwards: if it stayed reserved, the graph would wait for its own end.
+//
+// Each result is reserved on the node that will hold it. If that node has no quota of the graph's client, it uses the one
+// that such graphs share; see quota.
 type Budget struct {
 	job   *Job
 	relay *admission.Quota // of the node that forwarded the request; may be nil
@@ -71,12 +74,12 @@ func (b *Budget) handBackSize(cmd *wire.Command) int64 {
 // Expect makes later reservations for cmd expect a result of this size.
 func (b *Budget) Expect(cmd *wire.Command, size int64) {
 	size = min(size, b.job.Node.Config.MaxInFlightBytes) // it comes from another node
-	b.job.Admission.LearnResult(b.quota(), admission.Result{Function: cmd.Function, Size: size})
+	quota, _ := b.quota()
+	b.job.Admission.LearnResult(quota, admission.Result{Function: cmd.Function, Size: size})
 }
 
-// quota returns the quota against which the results count, or nil. Nested requests are exempt, because they belong to
-// work already admitted.
-func (b *Budget) quota() *admission.Quota {
+// reader returns the quota of whoever reads the response from a connection, or nil. Nested requests have none.
+func (b *Budget) reader() *admission.Quota {
 	switch origin := &b.job.Origin; {
 	case origin.nested:
 		return nil
@@ -86,20 +89,40 @@ func (b *Budget) quota() *admission.Quota {
 	return b.relay
 }
 
-// reserves reports whether calls need a reservation. A stream does not, because it has flow control. A relay has reserved
-// for each of its clients, who must not delay each other here unless their shared connection is too slow.
-func (b *Budget) reserves() bool {
-	return b.quota() != nil && !b.job.Request.Stream && (b.relay == nil || b.relay.Congested())
+// quota returns the quota against which results are reserved and learned, or nil. reserves reports whether calls need a
+// reservation.
+func (b *Budget) quota() (quota *admission.Quota, reserves bool) {
+	j := b.job
+	reader := b.reader()
+	partOfGraph := !j.IsSingle() || j.Request.LeaseThreshold > 0
+	switch {
+	case reader != nil && b.relay == nil: // a client of this node
+		return reader, true
+	case b.relay != nil && b.relay.Congested():
+		return reader, true
+	case partOfGraph: // in process, or forwarded with results that stay here
+		return j.Admission.GraphQuota(j.Request.Nesting.Depth()), true
+	}
+	// A relay has reserved for each of its clients, who must not delay each other here. A single call in process is limited
+	// by its caller.
+	return reader, false
+}
+
+// streams reports whether the result of cmd is a stream. That needs no reservation, because it has flow control.
+func (b *Budget) streams(cmd *wire.Command) bool {
+	j := b.job
+	return j.Request.Stream && (j.IsSingle() || cmd.Name == j.Request.Commands[j.Plan.Results[0]].Name)
 }
 
 // TryReserve reserves budget for the result of cmd, and reports false if the client has none left. It gives up any
 // earlier reservation of cmd.
 func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	b.Release(cmd)
-	if !b.reserves() {
+	quota, reserves := b.quota()
+	if !reserves || b.streams(cmd) {
 		return true
 	}
-	r, ok := b.job.Admission.TryReserveResult(b.quota(), cmd.Function)
+	r, ok := b.job.Admission.TryReserveResult(quota, cmd.Function)
 	b.hold(cmd, r)
 	return ok
 }
@@ -111,7 +134,8 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	if size := b.handBackSize(cmd); size > 0 {
 		return wire.ResendError(size)
 	}
-	r, ready := b.job.Admission.ReserveResult(b.quota(), cmd.Function)
+	quota, _ := b.quota()
+	r, ready := b.job.Admission.ReserveResult(quota, cmd.Function)
 	if !ready {
 		b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
 	}
@@ -178,8 +202,9 @@ func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
 
 // Record records the result of cmd, if that is in this node's memory. Later reservations expect a similar one.
 func (b *Budget) Record(cmd *wire.Command, v codec.Value, elapsed time.Duration) {
-	if !b.job.Request.Stream && wire.LeaseOf(v) == nil {
-		b.job.Admission.LearnResult(b.quota(), admission.Result{
+	if !b.streams(cmd) && wire.LeaseOf(v) == nil {
+		quota, _ := b.quota()
+		b.job.Admission.LearnResult(quota, admission.Result{
 			Function: cmd.Function, Size: int64(len(v.Bytes())), Elapsed: elapsed, Reservation: b.reservation(cmd),
 		})
 	}
@@ -193,10 +218,10 @@ func (b *Budget) ChargeResponse(size, charged int64) int64 {
 	if j.Admission.IsLargeResult(size) {
 		b.response = size + int64(j.Request.Size) // a large response keeps the request's message alive
 		j.Admission.AddBytes(j.Origin.Quota, b.response-charged)
-		b.unread = b.quota() != nil
+		b.unread = b.reader() != nil
 	}
 	if b.unread {
-		j.Admission.AddUnread(b.quota(), b.response)
+		j.Admission.AddUnread(b.reader(), b.response)
 	}
 	b.Close()
 	return b.response
@@ -209,7 +234,7 @@ func (b *Budget) ReleaseResponse() {
 		j.Admission.AddBytes(j.Origin.Quota, -b.response)
 	}
 	if b.unread {
-		j.Admission.AddUnread(b.quota(), -b.response)
+		j.Admission.AddUnread(b.reader(), -b.response)
 	}
 }
 

@@ -21,9 +21,10 @@ function add(request, command, added) {
   const args = argumentsOf(command);
   for (const [pointer, [name, ...path]] of Object.entries(command.refs ?? {})) {
     const ref = added.get(name).field(...path);
-    args[pointer.replace("/args/", "")] = command.for_each?.includes(pointer) ? ref.each() : ref;
+    args[pointer.replace("/args/", "")] = command.for_each?.includes(pointer) ? ref.each().field(...(command.item_paths?.[pointer] ?? [])) : ref;
   }
   const c = request.add(command.fun, ...args);
+  if (command.after) c.after(...command.after.map((name) => added.get(name)));
   if (command.at_each) c.atEach(...command.at_each);
   if (command.require_shards) c.requireShards(command.require_shards);
   if (command.key) c.key(command.key);

@@ -81,8 +81,13 @@ class Graph:
             ref = self.commands[name]
             for step in path:
                 ref = ref[step]
-            args[int(pointer.removeprefix("/args/"))] = ref.each() if pointer in command.get("for_each", []) else ref
+            if pointer in command.get("for_each", []):
+                ref = ref.each()
+            for step in command.get("item_paths", {}).get(pointer, []):
+                ref = ref[step]
+            args[int(pointer.removeprefix("/args/"))] = ref
         added = self.request.add(command["fun"], *args, **command.get("kwargs", {}))
+        added.after(*(self.commands[name] for name in command.get("after", [])))
         if "at_each" in command:
             added.at_each(*command["at_each"], require_shards=command.get("require_shards", 0))
         if "key" in command:

@@ -20,6 +20,7 @@ var (
 	}
 	commandFields = []string{
 		"name", "fun", "args", "kwargs", "locs", "refs", "prefer", "key", "at_each", "for_each", "require_shards", "optional",
+		"after", "item_paths", "defaults",
 	}
 )
 

@@ -15,13 +15,14 @@ type graph struct {
 		Name         string
 		Args, Kwargs json.RawMessage
 		Refs         map[string][]json.RawMessage
+		After        json.RawMessage
 		AtEach       json.RawMessage `json:"at_each"`
 		ForEach      json.RawMessage `json:"for_each"`
 	} `json:"cmds"`
 }
 
 // StartsWith reports whether no command of a request can run before the named one has
-// ended, because all others use its result, perhaps through further commands. It is false for
+// ended, because all others wait for it, perhaps through further commands. It is false for
 // an element of a fan-out, because older nodes do not say whether its other elements have run.
 func StartsWith(request []byte, name string) bool {
 	var g graph
@@ -55,10 +56,30 @@ func (g *graph) mayBeElement(name string) bool {
 	return false
 }
 
-// inputs returns the names of the commands whose results a command uses.
+// Predecessors returns the "after" of each command of a request that has one, by the command's name.
+func Predecessors(request []byte) map[string][]string {
+	var g graph
+	_ = json.Unmarshal(request, &g) // it was parsed before
+	all := make(map[string][]string)
+	for i := range g.Commands {
+		if names := g.predecessors(i); len(names) > 0 {
+			all[g.Commands[i].Name] = names
+		}
+	}
+	return all
+}
+
+func (g *graph) predecessors(i int) (names []string) {
+	if g.Refs == "strict" { // the other modes ignore a value of another type
+		_ = json.Unmarshal(g.Commands[i].After, &names) // it may be missing
+	}
+	return names
+}
+
+// inputs returns the names of the commands that a command waits for.
 func (g *graph) inputs(i int) []string {
 	c := &g.Commands[i]
-	var inputs []string
+	inputs := g.predecessors(i)
 	for _, reference := range c.Refs {
 		var name string
 		if len(reference) > 0 && json.Unmarshal(reference[0], &name) == nil {

@@ -17,6 +17,9 @@ import (
 // Chart shows the commands of a request on a common time line, while they run. Its methods may be called
 // concurrently.
 type Chart struct {
+	// After has, by name, the commands that a command waits for without using their results. Set it before use.
+	After map[string][]string
+
 	mu     sync.Mutex
 	latest []mpreg.Event     // of each command that is running or may be shown
 	index  map[string]int    // in latest, by command
@@ -150,13 +153,26 @@ func (w *Chart) picture(now time.Time, columns, rows int) []screen.Row {
 			result, colour = screen.Red.Of("failed"), screen.Red
 		}
 		lines = append(lines, screen.Row{
-			screen.Bold.Of(e.Command), screen.Plain.Of(e.Function), screen.Plain.Of(cmp.Or(names[e.NodeID], e.NodeID[max(len(e.NodeID)-6, 0):], "-")),
+			screen.Bold.Of(w.label(e.Command)), screen.Plain.Of(e.Function), screen.Plain.Of(cmp.Or(names[e.NodeID], e.NodeID[max(len(e.NodeID)-6, 0):], "-")),
 			colour.Of(bar(startOf(e).Sub(start), e.Time.Sub(start), whole, max(min(columns*2/5, 60), 1))), screen.Plain.Of(screen.Brief(e.Duration)), result,
 		})
 	}
 	summary := fmt.Sprintf("%s: %d finished", screen.Brief(whole), counts[mpreg.CommandFinished]) + also(counts[mpreg.CommandFailed], "failed") +
 		also(counts[mpreg.CommandStarted], unfinished) + also(all-len(shown), "not shown")
 	return append(screen.Grid("lllrrr", lines, columns), screen.Row{screen.Faint.Of(summary)})
+}
+
+// label names a command, or an element such as count[17], together with its predecessors.
+func (w *Chart) label(name string) string {
+	after, ok := w.After[name]
+	if !ok {
+		command, _, _ := strings.Cut(name, "[")
+		after = w.After[command]
+	}
+	if len(after) == 0 {
+		return name
+	}
+	return name + " (after " + strings.Join(after, ", ") + ")"
 }
 
 // also continues a list of counts, unless n is 0.

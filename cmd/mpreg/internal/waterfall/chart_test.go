@@ -66,3 +66,15 @@ func TestWaterfallOfWideFanOut(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestChartNamesPredecessors(t *testing.T) {
+	w := Chart{After: map[string][]string{"read": {"write"}}}
+	now := time.Now()
+	for _, name := range []string{"write", "read", "read[3]"} {
+		w.Note(mpreg.Event{Kind: mpreg.CommandFinished, Command: name, Time: now})
+	}
+	got := screen.PlainPicture(w.picture(now, 120, 10))
+	if strings.Count(got, "(after write)") != 2 {
+		t.Errorf("got\n%s\nwant read and its element after write", got)
+	}
+}

@@ -1,0 +1,65 @@
+package mpreg
+
+import (
+	"reflect"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/graphtype"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// Add adds a call of d to a request. It is like [Request.Add], but the command has the types of F:
+//
+//	booked := Book.Add(r, order)
+//	bookings := Mine.Add(r).After(booked)
+//	shows := GetShow.Add(r, bookings.Each().Field("show_id"))
+//
+// Before [Client.Do] sends the request, it checks the command's arguments, its fallback and every use
+// of its result. A mismatch is an [InvalidArgument] error, and no command runs. To check a request
+// in a test without a cluster, call [Request.MarshalJSON].
+//
+// A value must be assignable to its parameter as in Go, except that pointers do not matter and a
+// stream counts as a slice. A map[string]any or an []any may stand for a struct, map or slice, and
+// its elements are checked. Whatever has no known type passes: an interface, the result of
+// [Request.Add], and the parts of a protobuf message or of a type that encodes itself.
+//
+// If the result omits a field because of "omitempty" or "omitzero", a [Command.Field] that selects
+// it yields the zero value.
+func (d Def[F]) Add(r *Request, args ...any) *Command {
+	c := r.Add(string(d), args...)
+	c.signature = reflect.TypeFor[F]()
+	r.typed = true
+	return c
+}
+
+// checkTypes compares the commands of r with their definitions, and adds the defaults of omitted fields to their encoded form.
+func (r *Request) checkTypes(c codec.Codec, encoded []wire.Command) error {
+	checker := graphtype.Checker{
+		Codec: c, Kwargs: reflect.TypeFor[Kwargs](), Source: reflect.TypeFor[Source](),
+		HasSource: func(v reflect.Value) bool { return new(referenceSearch).in(v) },
+	}
+	commands := make([]graphtype.Command, len(encoded))
+	for i, cmd := range r.commands {
+		if cmd.signature != nil && stubOf(cmd.signature) == nil {
+			return newError(InvalidArgument, ExecutedNo, "invalid definition: %s, got %s", wantedForms, cmd.signature).
+				at(encoded[i].Name, cmd.function, "")
+		}
+		args, kwargs := cmd.arguments()
+		var fallback any
+		if cmd.fallback != nil {
+			fallback = cmd.fallback.value
+		}
+		commands[i] = graphtype.Command{Signature: cmd.signature, Args: args, Kwargs: kwargs, Fallback: fallback, Encoded: &encoded[i]}
+		checker.Declare(&commands[i])
+	}
+	for i := range commands {
+		defaults, err := checker.Check(&commands[i])
+		if err != nil {
+			return newError(InvalidArgument, ExecutedNo, "%w", err).at(encoded[i].Name, encoded[i].Function, "")
+		}
+		if defaults != nil {
+			ownOptions(&encoded[i]).Defaults = defaults
+		}
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package clustertest_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+func TestCallAllAndCheckWaitForRoute(t *testing.T) {
+	const warm mpreg.Def[func(context.Context) error] = "warm"
+	callAll := func(ctx context.Context, c *mpreg.Client) error {
+		for _, err := range c.CallAll(ctx, "warm") {
+			return err
+		}
+		return errors.New("no reply")
+	}
+	for name, use := range map[string]func(context.Context, *mpreg.Client) error{"CallAll": callAll, "Check": warm.Check} {
+		synctest.Test(t, func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 2)
+			time.AfterFunc(8*time.Second, func() { c.Node(1).Server().MustRegister("warm", func() {}) })
+			client := c.Node(0).Client(mpreg.WaitForRoute())
+			if err := use(t.Context(), client); !errors.Is(err, mpreg.NotFound) {
+				t.Errorf("%s without a deadline: got %v, want not_found", name, err)
+			}
+			if err := use(t.Context(), client.With(mpreg.Timeout(time.Second))); !errors.Is(err, mpreg.DeadlineExceeded) {
+				t.Errorf("%s with a short timeout: got %v, want deadline_exceeded", name, err)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			testkit.Must(t, use(ctx, client))
+		})
+	}
+}
+
+func TestDefinitionOfAStreamWithAnError(t *testing.T) {
+	const watch mpreg.Def[func(context.Context, bool) (iter.Seq2[int, error], error)] = "watch"
+	synctest.Test(t, func(t *testing.T) {
+		n := mpregtest.NewCluster(t, 1).Node(0)
+		testkit.Must(t, watch.Register(n.Server(), func(ctx context.Context, fails bool) (iter.Seq2[int, error], error) {
+			if fails {
+				return nil, errors.New("no such topic")
+			}
+			return ticks(ctx, 1, 0), nil
+		}, nil))
+		testkit.Must(t, watch.Check(t.Context(), n.Client()))
+		for _, fails := range []bool{false, true} {
+			items, err := watch.Bind(n.Client())(t.Context(), fails)
+			testkit.Must(t, err)
+			next, stop := iter.Pull2(items)
+			if _, err, ok := next(); !ok || (err != nil) != fails {
+				t.Errorf("the first item: got %v, %t; want an error: %t", err, ok, fails)
+			}
+			stop()
+		}
+	})
+}
