@@ -191,7 +191,7 @@ func (s *splicer) tooLargeError() error {
 }
 
 // OmittedHint ends the message about a missing field. Such a reference works until the field is first empty.
-const OmittedHint = "; if that is an empty field with omitempty, remove that option, or in Go use Def.Add"
+const OmittedHint = "; if that is an empty field with omitempty, remove that option"
 
 // missingPathError reports a path that does not exist in a result.
 func (s *splicer) missingPathError(b *Binding) error {

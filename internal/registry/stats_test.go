@@ -17,8 +17,9 @@ func TestRunsByShardAndDuration(t *testing.T) {
 	o.RecordCall(7*time.Microsecond, "b").MarkFailed(observe.Error)
 	var report observe.Report
 	r.AddRuns(&report)
+	oneError := observe.Outcomes{observe.Error: 1}
 	equal(t, "runs", report.List(), []observe.Activity{{
-		Name: "f", Locs: []string{"a", "b"}, Failed: 1, Took: []int64{1, 0, 0, 2},
-		Shards: []observe.Activity{{Name: "f", Locs: []string{"b"}, Failed: 1, Took: []int64{0, 0, 0, 1}}},
+		Name: "f", Locs: []string{"a", "b"}, Failed: 1, RunOutcomes: oneError, Took: []int64{1, 0, 0, 2},
+		Shards: []observe.Activity{{Name: "f", Locs: []string{"b"}, Failed: 1, RunOutcomes: oneError, Took: []int64{0, 0, 0, 1}}},
 	}})
 }
