@@ -496,20 +496,16 @@ func ExampleServer_ClientFor() {
 
 	server.Handle("POST /actions/{name}", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client, err := server.ClientFor(r)
-		if errors.Is(err, mpreg.Unavailable) { // the credentials may be valid
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-			return
-		}
 		if err != nil {
-			http.Error(w, err.Error(), http.StatusUnauthorized)
+			http.Error(w, err.Error(), mpreg.HTTPStatus(err))
 			return
 		}
 		result, err := client.Call(r.Context(), r.PathValue("name"))
-		if errors.Is(err, mpreg.PermissionDenied) {
-			http.Error(w, "denied", http.StatusForbidden)
+		if err != nil {
+			http.Error(w, "failed", mpreg.HTTPStatus(err))
 			return
 		}
-		fmt.Fprintln(w, result, err)
+		fmt.Fprintln(w, result)
 	}))
 
 	go server.Serve(ctx)
@@ -524,6 +520,6 @@ func ExampleServer_ClientFor() {
 		fmt.Print(name, ": ", w.Code, " ", w.Body)
 	}
 	// Output:
-	// order.list: 200 "shop" <nil>
-	// account.transfer: 403 denied
+	// order.list: 200 "shop"
+	// account.transfer: 403 failed
 }

@@ -2,7 +2,6 @@ package mpreggrpc
 
 import (
 	"context"
-	"errors"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -86,7 +85,7 @@ func (e endpoint) explain(ctx context.Context, err error) error {
 	case !ok || failure.Executed != mpreg.ExecutedNo:
 	case failure.Code == mpreg.NotFound && failure.Details["lost"] != nil && e.isLacking(ctx):
 		return e.errLacking()
-	case errors.Is(failure, mpreg.Unavailable) && e.wasServed():
+	case failure.Code == mpreg.Unavailable && e.wasServed():
 		e.slot().Store(nil)
 	}
 	return err

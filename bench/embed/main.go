@@ -1,4 +1,4 @@
-// Embed prints what a small server costs with mpreg, with grpc-go and with net/http alone: the size of
+// Embed prints what a small server or client costs with mpreg, with grpc-go and with net/http alone: the size of
 // the program, and the memory that its packages allocate before main. Run it in the module bench.
 package main
 
@@ -12,14 +12,16 @@ import (
 	"strconv"
 )
 
-// A server is a program in this directory, with its build tags.
-type server struct{ name, dir, tags string }
+// A sample is a program in this directory, with its build tags.
+type sample struct{ name, dir, tags string }
 
-var servers = []server{
-	{name: "net/http", dir: "nethttp"},
-	{name: "grpc-go", dir: "grpc"},
-	{name: "mpreg", dir: "mpreg"},
-	{name: "mpreg with `-tags validator_novalidatefn`", dir: "mpreg", tags: "validator_novalidatefn"},
+var samples = []sample{
+	{name: "net/http server", dir: "nethttp"},
+	{name: "grpc-go server", dir: "grpc"},
+	{name: "mpreg server", dir: "mpreg"},
+	{name: "mpreg server with `-tags validator_novalidatefn`", dir: "mpreg", tags: "validator_novalidatefn"},
+	{name: "grpc-go client", dir: "grpcclient"},
+	{name: "mpreg client", dir: "mpregclient"},
 }
 
 func main() {
@@ -37,9 +39,9 @@ func run(ctx context.Context) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	program := filepath.Join(dir, "server.exe") // Windows needs the extension
 
-	fmt.Println("| Server | Size | Stripped | Allocated before `main` |")
+	fmt.Println("| Program | Size | Stripped | Allocated before `main` |")
 	fmt.Println("|---|--:|--:|--:|")
-	for _, s := range servers {
+	for _, s := range samples {
 		size, err := s.build(ctx, program, "")
 		if err != nil {
 			return err
@@ -58,7 +60,7 @@ func run(ctx context.Context) error {
 }
 
 // build writes the program to a file and returns its size.
-func (s server) build(ctx context.Context, program, ldflags string) (int64, error) {
+func (s sample) build(ctx context.Context, program, ldflags string) (int64, error) {
 	const parent = "github.com/mpreg/mpreg/bench/embed/"
 	cmd := exec.CommandContext(ctx, "go", "build", "-tags="+s.tags, "-ldflags="+ldflags, "-o", program, parent+s.dir) //nolint:gosec // it runs go build and the programs that it built
 	if out, err := cmd.CombinedOutput(); err != nil {
@@ -77,7 +79,7 @@ var initLine = regexp.MustCompile(`(?m)^init .* (\d+) bytes, \d+ allocs$`)
 // initBytes returns the memory that a program allocates while its packages are initialized.
 func initBytes(ctx context.Context, program string) (total int, err error) {
 	cmd := exec.CommandContext(ctx, program)
-	cmd.Env = append(cmd.Environ(), "GODEBUG=inittrace=1", "MPREG_PORT=-1") // an invalid port ends each server at once
+	cmd.Env = append(cmd.Environ(), "GODEBUG=inittrace=1", "MPREG_PORT=-1") // an invalid port ends each program at once
 	out, err := cmd.CombinedOutput()
 	lines := initLine.FindAllSubmatch(out, -1)
 	if lines == nil {

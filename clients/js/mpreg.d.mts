@@ -23,6 +23,11 @@ declare class MpregError extends Error {
   constructor(code: number, message: string, details?: Record<string, Untyped>);
   /** Whether the function ran. If it is "no" and details.partial is not set, the call is safe to repeat. */
   get executed(): Executed;
+  /**
+   * Whether the call failed because of an outage. That is the code `unavailable`, or `notFound` for a function
+   * whose providers are down, also in a nested call.
+   */
+  get unavailable(): boolean;
 }
 /** Thrown by a worker's function before it has done any work, to pass the call to another worker. */
 declare class Busy extends MpregError {

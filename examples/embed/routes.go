@@ -88,7 +88,10 @@ func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil {
 		return // the client has disconnected
 	}
-	status := httpStatus(err)
+	status := mpreg.HTTPStatus(err)
+	if errors.Is(err, unknownProduct) {
+		status = http.StatusNotFound
+	}
 	message := http.StatusText(status)
 	if status >= http.StatusInternalServerError {
 		a.log.WarnContext(r.Context(), "request failed", "method", r.Method, "path", r.URL.Path, "status", status, "err", err)
@@ -98,30 +101,8 @@ func (a *api) fail(w http.ResponseWriter, r *http.Request, err error) {
 	switch status {
 	case http.StatusUnauthorized:
 		w.Header().Set("WWW-Authenticate", "Bearer")
-	case http.StatusServiceUnavailable:
+	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
 		w.Header().Set("Retry-After", "1")
 	}
 	a.answer(w, r, status, map[string]string{"error": message})
-}
-
-func httpStatus(err error) int {
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return http.StatusRequestEntityTooLarge
-	}
-	switch {
-	case errors.Is(err, unknownProduct):
-		return http.StatusNotFound
-	case errors.Is(err, mpreg.InvalidArgument):
-		return http.StatusBadRequest
-	case errors.Is(err, mpreg.Unauthenticated):
-		return http.StatusUnauthorized
-	case errors.Is(err, mpreg.PermissionDenied):
-		return http.StatusForbidden
-	case errors.Is(err, mpreg.ResourceExhausted), errors.Is(err, mpreg.Unavailable):
-		return http.StatusServiceUnavailable
-	case errors.Is(err, mpreg.DeadlineExceeded):
-		return http.StatusGatewayTimeout
-	default:
-		return http.StatusInternalServerError
-	}
 }

@@ -130,12 +130,16 @@ func (c *Config) AllowsOrigin(header, host string, ownURLs []string) bool {
 	}))
 }
 
-// isOwnOrigin reports whether page was served by this node's own server. Matching the Host header
-// proves that only for an IP address or localhost, because of DNS rebinding. An advertised URL
-// matches even if a proxy rewrote the Host header.
+// isOwnOrigin reports whether page was served by this node's own server.
+//
+// A matching Host header does not prove that by itself, because an attacker can point a name of their own at
+// the node's address (DNS rebinding). It does for an IP address or localhost, which involve no DNS, and for
+// HTTPS, where the browser has checked the server's certificate for the name. An advertised URL matches even
+// if a proxy rewrote the Host header.
 func isOwnOrigin(page origin, hostHeader string, ownURLs []string) bool {
 	host := originOf(&url.URL{Scheme: page.scheme, Host: hostHeader})
-	if page == host && isIPOrLocalhost(page.host) {
+	safeFromRebinding := isIPOrLocalhost(page.host) || page.scheme == "https"
+	if page == host && safeFromRebinding {
 		return true
 	}
 	return slices.ContainsFunc(ownURLs, func(text string) bool {

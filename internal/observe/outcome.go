@@ -24,7 +24,15 @@ const (
 // Outcomes counts calls by their [Outcome].
 type Outcomes [outcomeCount]int64
 
-// Classify returns the outcome of a call that has ended with an error, and was not canceled.
+// OutcomeOf returns the outcome of a call that has ended with e, and was not canceled.
+func OutcomeOf(e *rpcerr.Error) Outcome {
+	if e.ShardMoved() { // keys move whenever a healthy cluster grows
+		return Answer
+	}
+	return Classify(e.Code, e.ExecutedAtSource())
+}
+
+// Classify is like [OutcomeOf] for an error whose details are unknown.
 func Classify(code rpcerr.Code, executed rpcerr.Executed) Outcome {
 	switch code {
 	case rpcerr.Internal, rpcerr.Unavailable, rpcerr.ResourceExhausted, rpcerr.DeadlineExceeded, rpcerr.InvalidRequest:

@@ -92,7 +92,8 @@ func withNull(v codec.Value, path []string) (codec.Value, error) {
 		if len(around) == 0 {
 			return v, errors.New("argument is not an object; to set a keyword, end the arguments with mpreg.Kwargs{}")
 		}
-		return v, fmt.Errorf("no object at %q; if that is an empty field with omitempty or omitzero, put the whole field instead", plan.FormatPointer(around...))
+		return v, fmt.Errorf("no object at %q; if that is an empty field with omitempty or omitzero, put the whole field instead",
+			plan.FormatPointer(around...))
 	}
 	if members == nil || object.IsNull() {
 		what := "argument"

@@ -121,3 +121,22 @@ func (e *Error) ExecutedAtSource() Executed {
 	}
 	return e.Executed
 }
+
+// flaggedAtSource reports whether a detail is true in the call in which the error arose.
+func (e *Error) flaggedAtSource(key string) bool {
+	if details := e.sourceDetails(); details != nil {
+		return details[key] == true
+	}
+	return e.Details[key] == true
+}
+
+// ProviderIsDown reports whether e is a NotFound error that stands for an outage: the function has lost its
+// last provider, or the node is not connected to its cluster. The error may have arisen in a nested call.
+func (e *Error) ProviderIsDown() bool {
+	return e.Code == NotFound && (e.flaggedAtSource(DetailLost) || e.flaggedAtSource(DetailJoining))
+}
+
+// ShardMoved reports whether e has ended a stream, perhaps a nested one, because its shard has another owner.
+func (e *Error) ShardMoved() bool {
+	return e.Code == Unavailable && e.flaggedAtSource(DetailMoved)
+}

@@ -37,12 +37,9 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"authentication required: the client certificate identifies no known caller, and there is no token")
 	case p == nil:
-		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"authentication required: send a token in the Authorization header")
+		status, rejection = http.StatusUnauthorized, missingTokenError(r)
 	case m.node.Options.Authenticate == nil && !m.allowsHost(r.Host):
-		status, rejection = http.StatusMisdirectedRequest, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"unrecognized host %s: add its URL to %s or %s, or connect by IP address",
-			logging.Truncate(r.Host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"))
+		status, rejection = http.StatusMisdirectedRequest, unknownHostError(r.Host)
 	default:
 		caller = &HTTPCaller{manager: m}
 		caller.principal.Store(p)
@@ -50,6 +47,29 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	}
 	m.node.ReportRejection(r.Context(), hook.Event{Peer: r.RemoteAddr}, "", rejection)
 	return nil, status, rejection
+}
+
+// missingTokenError returns the rejection of a request without a token.
+func missingTokenError(r *http.Request) *rpcerr.Error {
+	message := "authentication required: send a token in the Authorization header"
+	if r.Header.Get("Cookie") != "" {
+		message += ", as Authorization: Bearer TOKEN; the node reads no cookies, so to accept a session cookie, " +
+			"copy its value to that header in a middleware (see docs/guides/web-services.md)"
+	}
+	return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "%s", message)
+}
+
+// httptestHost is the host that httptest.NewRequest uses if it is given only a path.
+const httptestHost = "example.com"
+
+// unknownHostError returns the rejection of a request that may come from DNS rebinding.
+func unknownHostError(host string) *rpcerr.Error {
+	alternative := "connect by IP address"
+	if host == httptestHost {
+		alternative = "in a test, pass httptest.NewRequest a URL that begins with http://localhost/"
+	}
+	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "unrecognized host %s: add its URL to %s or %s, or %s",
+		logging.Truncate(host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"), alternative)
 }
 
 // Identity returns the identity from the latest successful check of the caller's credentials.

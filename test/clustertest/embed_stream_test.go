@@ -1,9 +1,9 @@
 package clustertest_test
 
 import (
+	"context"
 	"errors"
 	"iter"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,40 +12,113 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// A function may leave a goroutine in yield while its caller is behind. That must not keep the call from ending.
-func TestEndOfFunctionReleasesBlockedYield(t *testing.T) {
-	for _, failure := range []error{nil, errors.New("gave up")} {
-		synctest.Test(t, func(t *testing.T) {
-			sent := make(chan int, 1)
-			feed := func() iter.Seq2[string, error] {
-				return func(yield func(string, error) bool) {
-					go func() {
-						n := 0
-						for yield(strings.Repeat("x", 60_000), nil) {
-							n++
-						}
-						sent <- n
-					}()
-					testkit.Pass(time.Second)
-					if failure != nil {
-						yield("", failure)
-					}
-				}
+// idleStream sends one item, and ends without an error after d or when it is canceled.
+func idleStream(ctx context.Context, d time.Duration) iter.Seq2[int, error] {
+	return func(yield func(int, error) bool) {
+		if yield(1, nil) {
+			select {
+			case <-time.After(d):
+			case <-ctx.Done():
 			}
-			c := newEmbeddedCluster(t, 1, func(_ int, s *mpreg.Server) error { return s.Register("feed", feed) })
-			var got, want int
-			var last error
-			for _, err := range c.Node(0).Client().Stream(t.Context(), "feed") {
-				if want == 0 {
-					want = <-sent
-				}
-				if last = err; err == nil {
-					got++
-				}
-			}
-			if got != want || (last == nil) != (failure == nil) {
-				t.Errorf("got %d items and %v, want %d and %v", got, last, want, failure)
-			}
-		})
+		}
 	}
+}
+
+// listenFor reads the stream "where" in the background.
+func listenFor(ctx context.Context, client *mpreg.Client, d time.Duration) <-chan testkit.Outcome[any] {
+	return testkit.Later(func() (_ any, last error) {
+		for _, err := range mpreg.Stream[int](ctx, client, "where", d) {
+			last = err
+		}
+		return nil, last
+	})
+}
+
+func wantMoved(t *testing.T, err error) {
+	t.Helper()
+	e, ok := errors.AsType[*mpreg.Error](err)
+	if !ok || e.Code != mpreg.Unavailable || e.Details["moved"] != true {
+		t.Errorf("got %v, want Unavailable with the detail moved", err)
+	}
+}
+
+func TestStreamEndsWhenItsKeyMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmbeddedCluster(t, 3, func(_ int, s *mpreg.Server) error {
+			return s.Register("where", mpreg.Func(idleStream, mpreg.Sharded(), mpreg.Idempotent()))
+		})
+		testkit.Must(t, c.Node(2).Stop())
+		c.WaitConverged()
+		client := c.Node(0).Client()
+		var brief, long [placedKeys]<-chan testkit.Outcome[any]
+		for key := range placedKeys {
+			brief[key] = listenFor(t.Context(), client.With(mpreg.Key(key)), 30*time.Second)
+			long[key] = listenFor(t.Context(), client.With(mpreg.Key(key)), 3*time.Minute)
+		}
+		testkit.Pass(time.Second)
+		c.Node(2).Restart()
+		for range 20 {
+			testkit.Pass(5 * time.Second)
+			if got := c.Node(0).Server().Status().Symptoms; len(got) > 0 {
+				t.Fatalf("got the symptoms %+v, want none in a cluster that has grown", got)
+			}
+		}
+		moved := 0
+		for key := range placedKeys {
+			testkit.Must(t, (<-brief[key]).Err) // it has ended within DrainTimeout
+			err := (<-long[key]).Err
+			if ownersOf(t, c.Node(0).Server(), key, 1)[0].Name == c.Node(2).Name() {
+				moved++
+				wantMoved(t, err)
+			} else if err != nil {
+				t.Errorf("key %d has not moved, but its stream ended with %v", key, err)
+			}
+		}
+		if moved == 0 {
+			t.Error("no key has moved")
+		}
+	})
+}
+
+func TestStreamEndsWhenItsShardIsUnregistered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmbeddedCluster(t, 2, func(_ int, s *mpreg.Server) error {
+			return errors.Join(
+				s.Register("where", mpreg.Func(idleStream, mpreg.Sharded()), "given-up"),
+				s.Register("where", mpreg.Func(idleStream, mpreg.Sharded()), "kept"),
+				s.Register("where", idleStream, "not-sharded"))
+		})
+		provider := c.Node(1).Server()
+		client := c.Node(0).Client(mpreg.OnNode(provider.ID()))
+		givenUp := listenFor(t.Context(), client.With(mpreg.At("given-up")), 3*time.Minute)
+		kept := listenFor(t.Context(), client.With(mpreg.At("kept")), 3*time.Minute)
+		notSharded := listenFor(t.Context(), client.With(mpreg.At("not-sharded")), 3*time.Minute)
+		testkit.Pass(time.Second)
+		testkit.Must(t, provider.UnregisterAndWait(t.Context(), "where", "given-up"))
+		testkit.Must(t, provider.UnregisterAndWait(t.Context(), "where", "not-sharded"))
+		wantMoved(t, (<-givenUp).Err)
+		testkit.Must(t, (<-kept).Err)
+		testkit.Must(t, (<-notSharded).Err)
+	})
+}
+
+func TestUploadEndsWhenItsKeyMoves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		discard := func(items iter.Seq2[int, error]) (last error) {
+			for _, err := range items {
+				last = err
+			}
+			return last
+		}
+		c := newEmbeddedCluster(t, 1, func(_ int, s *mpreg.Server) error {
+			return s.Register("where", mpreg.Func(discard, mpreg.Sharded()))
+		})
+		client := c.Node(0).Client(mpreg.Key("room"), mpreg.Timeout(2*time.Minute))
+		upload := testkit.Later(func() (mpreg.Value, error) {
+			return client.Call(t.Context(), "where", idleStream(t.Context(), 3*time.Minute))
+		})
+		testkit.Pass(time.Second)
+		testkit.Must(t, c.Node(0).Server().UnregisterAndWait(t.Context(), "where"))
+		wantMoved(t, (<-upload).Err)
+	})
 }

@@ -1,6 +1,8 @@
 package conformance_test
 
 import (
+	"errors"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
@@ -31,6 +33,9 @@ func outageBeforeJoin(c *cell) {
 	got := c.do(call("missing"))
 	c.wantError(got, mpreg.NotFound, no)
 	c.wantDetails(got, details{"lost": true})
+	if !errors.Is(got.Err, mpreg.Unavailable) {
+		c.Errorf("got %v, want an error that matches Unavailable", got.Err)
+	}
 }
 
 func outsiderAtSeed(c *cell) {

@@ -60,21 +60,9 @@ func Example_guideShardsByKey() {
 		return err
 	}
 	check(replicate())
-
-	handOver := func(context.Context) error {
-		fmt.Println("handed over")
-		return nil
-	}
-	server.BeforeDrain(func(ctx context.Context) error {
-		if err := server.UnregisterAndWait(ctx, "shard.add"); err != nil {
-			return err
-		}
-		return handOver(ctx)
-	})
 	// Output:
 	// true <nil>
 	// false <nil>
-	// handed over
 }
 
 func Example_guideShardsByLoc() {

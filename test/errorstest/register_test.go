@@ -66,3 +66,46 @@ func TestRegisterWhileServing(t *testing.T) {
 	}
 	running.Wait()
 }
+
+type soldOutError struct{ Show int }
+
+func (e *soldOutError) Error() string { return fmt.Sprint("sold out: ", e.Show) }
+
+type levelError struct{ Level int }
+
+func (e *levelError) Error() string { return fmt.Sprint("level ", e.Level) }
+
+var (
+	errSoldOut   = &soldOutError{}
+	errLevelZero = &levelError{}
+	errLevelOne  = &levelError{Level: 1}
+)
+
+// errorOverLink returns the error that a remote caller gets for a function's error.
+func errorOverLink(t *testing.T, returned error) error {
+	s := nodetest.Serve(t, mpreg.Config{})
+	s.MustRegister("fail", func() error { return returned })
+	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "fail")
+	return err
+}
+
+func TestPointerToZeroStructIsTypeAndSentinel(t *testing.T) {
+	mpreg.RegisterError(2300, errSoldOut)
+	err := errorOverLink(t, &soldOutError{Show: 7})
+	if got, ok := errors.AsType[*soldOutError](err); !ok || got.Show != 7 || errors.Is(err, errSoldOut) {
+		t.Errorf("got %v, want a soldOutError for show 7 that is not the sentinel", err)
+	}
+	if err := errorOverLink(t, errSoldOut); !errors.Is(err, errSoldOut) {
+		t.Errorf("got %v, want the sentinel", err)
+	}
+}
+
+func TestSentinelsOfOneTypeKeepTheirCodes(t *testing.T) {
+	mpreg.RegisterError(2301, errLevelZero)
+	mpreg.RegisterError(2302, errLevelOne)
+	for returned, want := range map[error]mpreg.Code{errLevelZero: 2301, errLevelOne: 2302, &levelError{Level: 2}: mpreg.Failed} {
+		if got := nodetest.AsError(t, errorOverLink(t, returned)).Code; got != want {
+			t.Errorf("%v: got %v, want %v", returned, got, want)
+		}
+	}
+}

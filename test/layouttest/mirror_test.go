@@ -41,14 +41,17 @@ func TestMirrors(t *testing.T) {
 	} {
 		in, name, _ := strings.Cut(mirror, ".")
 		internal := outline(t, packages[in], name)
-		if public == "Error" {
-			// Only the encoders read this field.
-			internal = slices.DeleteFunc(internal, func(line string) bool { return line == "executedomitted " })
-		}
+		internal = slices.DeleteFunc(internal, func(line string) bool { return slices.Contains(internalOnly[public], line) })
 		if diff := cmp.Diff(outline(t, packages["mpreg"], public), internal); diff != "" {
 			t.Errorf("(-mpreg.%s +%s):\n%s", public, mirror, diff)
 		}
 	}
+}
+
+// internalOnly has the fields of mirrors that never leave the library, as [outline] lists them.
+var internalOnly = map[string][]string{
+	"Error":    {"executedomitted "},                               // only the encoders read it
+	"Activity": {`runoutcomes json:"-"`, `erroroutcomes json:"-"`}, // only the node's own monitor reads them
 }
 
 // outline lists the value of a constant, the fields and tags of a struct, or the constants of another type.

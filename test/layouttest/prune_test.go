@@ -38,6 +38,22 @@ func TestBuildTag(t *testing.T) {
 	})
 }
 
+// TestClientLinksNoNode fails, for example, if the initializer of a package refers to the node or the validator.
+func TestClientLinksNoNode(t *testing.T) {
+	testkit.Slow(t)
+	references := output(t, "go", "build", "-ldflags=-s -dumpdep", "-o", filepath.Join(t.TempDir(), "client"), "./testdata/client")
+	for symbol, want := range map[string]bool{
+		"github.com/mpreg/mpreg.NewClient":           true,
+		"github.com/mpreg/mpreg.newServer":           false,
+		"github.com/go-playground/validator/v10.New": false,
+		"main.(*order).Unused":                       false,
+	} {
+		if got := strings.Contains(references, "-> "+symbol+"\n"); got != want {
+			t.Errorf("the client contains %s: got %t, want %t", symbol, got, want)
+		}
+	}
+}
+
 // output runs a command that must succeed, and returns all that it printed.
 func output(t *testing.T, name string, args ...string) string {
 	t.Helper()

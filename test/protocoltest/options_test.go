@@ -45,7 +45,7 @@ func TestCommandOptions(t *testing.T) {
 		`{"name":"e","fun":"echo","args":[1],"optional":{"fallback":2}}`, `{"name":"e","fun":"search","args":["go"],"at_each":["shard=0"]}`,
 	} {
 		ws.Send(strings.Replace(strict(cmd), `"u"`, `"stream":true,"u"`, 1))
-		if e := ws.Receive().Error; e == nil || e.Code != int(mpreg.InvalidRequest) || !strings.Contains(e.Message, "a streamed command cannot be optional") {
+		if e := ws.Receive().Error; e == nil || e.Code != int(mpreg.InvalidRequest) || !strings.Contains(e.Message, "of a streamed request cannot be optional") {
 			t.Errorf("a stream of %s: %+v", cmd, e)
 		}
 	}

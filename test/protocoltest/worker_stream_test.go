@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -146,5 +147,27 @@ func TestWorkerStreamAbandoned(t *testing.T) {
 	want := []string{fmt.Sprintf(`{"role":"ack","u":%q,"n":1}`, j.U), fmt.Sprintf(`{"role":"cancel","u":%q}`, j.U)}
 	if diff := cmp.Diff(want[len(want)-len(heard):], heard); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// TestWorkerStreamFollowsItsKey moves keys between the workers of one node, which still owns them all.
+func TestWorkerStreamFollowsItsKey(t *testing.T) {
+	testkit.Slow(t)
+	const keys = 32
+	s := nodetest.Serve(t, mpreg.Config{DrainTimeout: time.Second})
+	first := testkit.RegisterWorker(t, s.URL(), `{"fun":"f","sharded":true}`)
+	ends := make(chan error, keys)
+	for key := range keys {
+		items := reader(t, s.Client().With(mpreg.Key(key)))
+		go func() { ends <- (<-items).Err }()
+		first.NextCall()
+	}
+	testkit.RegisterWorker(t, s.URL(), `{"fun":"f","sharded":true}`)
+	e := nodetest.AsError(t, testkit.Within(t, "the end of a stream", ends))
+	if e.Code != mpreg.Unavailable || e.Details["moved"] != true {
+		t.Errorf("got %v, want Unavailable with the detail moved", e)
+	}
+	if got := first.Next(); !strings.Contains(got, `"role":"cancel"`) {
+		t.Errorf("the former owner got %s, want a cancellation", got)
 	}
 }

@@ -33,6 +33,22 @@ export class MpregError extends Error {
   get executed(): Executed {
     return (this.details.executed as Executed | undefined) ?? "maybe";
   }
+
+  /**
+   * Whether the call failed because of an outage. That is the code `unavailable`, or `notFound` for a function
+   * whose providers are down, also in a nested call.
+   */
+  get unavailable(): boolean {
+    if (this.code !== codes.notFound) return this.code === codes.unavailable;
+    const details = sourceDetails(this.code, this.details);
+    return details.lost === true || details.joining === true;
+  }
+}
+
+/** Returns the details of the innermost nested call whose error was passed on with its code. */
+function sourceDetails(code: number, details: Record<string, unknown>): Record<string, unknown> {
+  const cause = details.cause as WireError | null | undefined;
+  return cause?.code === code && cause.details ? sourceDetails(code, cause.details) : details;
 }
 
 /** Thrown by a worker's function before it has done any work, to pass the call to another worker. */

@@ -37,6 +37,17 @@ class Error(Exception):
         executed: str = self.details.get("executed", "maybe")
         return executed
 
+    @property
+    def unavailable(self) -> bool:
+        """Whether the call failed because of an outage.
+
+        That is the code UNAVAILABLE, or NOT_FOUND for a function whose providers are down, also in a nested call.
+        """
+        if self.code != NOT_FOUND:
+            return self.code == UNAVAILABLE
+        details = _source_details(self.code, self.details)
+        return details.get("lost") is True or details.get("joining") is True
+
     def __str__(self) -> str:
         others = ", but other commands of the request may have run" if self.details.get("partial") is True else ""
         return f"{self.message} (code {self.code}, executed: {self.executed}{others})"
@@ -51,6 +62,14 @@ class Busy(Error):
 
     def __init__(self, message: str = "the worker is busy") -> None:
         super().__init__(RESOURCE_EXHAUSTED, message, {"executed": "no"})
+
+
+def _source_details(code: int, details: dict[str, Any]) -> dict[str, Any]:
+    """Returns the details of the innermost nested call whose error was passed on with its code."""
+    cause = details.get("cause")
+    if isinstance(cause, dict) and cause.get("code") == code and isinstance(cause.get("details"), dict):
+        return _source_details(code, cause["details"])
+    return details
 
 
 def _restore(cls: type[Error], args: tuple[Any, ...]) -> Error:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import collections
+import copy
 from typing import Any
 
 from ._connection import Connection, Message
@@ -25,7 +26,7 @@ class Receiver:
 
     def __init__(self, connection: Connection, u: str, item_type: Type) -> None:
         self.pulled = False  # the function has begun to read, so the call cannot go to another worker
-        self.failure: Error | None = None  # that the function has been given
+        self._failure: Error | None = None  # that the function has been given
         self._connection = connection
         self._u = u
         self._item_type = item_type
@@ -65,6 +66,13 @@ class Receiver:
         self._aborted = self._aborted or _error(CANCELED, reason)
         self._end(self._aborted)
 
+    def raise_if_failed(self) -> None:
+        """Raises the error of an earlier read, if there was one."""
+        if self._failure is not None:
+            # A raised exception refers to the function's variables, and they refer to this receiver. Raising the stored
+            # one would close a cycle, which keeps the uploaded data until the garbage collector happens to run.
+            raise copy.copy(self._failure)
+
     def take(self) -> Any:
         self._ask()
         if not self._wakeup.wait(self._ready, STALL):
@@ -89,7 +97,7 @@ class Receiver:
         self._wakeup.notify()
 
     def _ready(self) -> bool:
-        return bool(self._queue) or self._ending is not None or self.failure is not None
+        return bool(self._queue) or self._ending is not None or self._failure is not None
 
     def _ask(self) -> None:
         """Grants the first window, or the credit that the previous item has made due."""
@@ -107,13 +115,12 @@ class Receiver:
             post(self._connection.loop, self._connection.send, encode({"role": "pull", "u": self._u, "bytes": credit}))
 
     def _next(self) -> Any:
-        self.failure = self.failure or self._aborted
-        if self.failure is None and self._queue:
+        self._failure = self._failure or self._aborted
+        if self._failure is None and self._queue:
             return self._pop()
-        if self.failure is None and isinstance(self._ending, Error):
-            self.failure = self._ending
-        if self.failure is not None:
-            raise self.failure
+        if self._failure is None and isinstance(self._ending, Error):
+            self._failure = self._ending
+        self.raise_if_failed()
         return END
 
     def _pop(self) -> Any:
@@ -127,8 +134,8 @@ class Receiver:
                 raise Mismatch(f"want {self._item_type.name}, got bytes", f"[{index}]")
             return value
         except Mismatch as mismatch:
-            self.failure = _error(INVALID_ARGUMENT, f"input{mismatch.path}: {mismatch.reason}", item=index)
-            raise self.failure from None
+            self._failure = _error(INVALID_ARGUMENT, f"input{mismatch.path}: {mismatch.reason}", item=index)
+            raise copy.copy(self._failure) from None
 
 
 def _error(code: int, message: str, **details: Any) -> Error:

@@ -3,11 +3,13 @@
 import asyncio
 import base64
 import datetime
+import gc
 import io
 import itertools
 import json
 import queue
 import typing
+import weakref
 from collections.abc import AsyncIterator, Iterable, Iterator
 from unittest import mock
 
@@ -173,6 +175,37 @@ class InputTest(WithNodes, WorkerCase):
                 response = await node.next()
                 self.assertEqual((response["error"]["code"], response["error"]["details"].get("item")), (code, item))
                 self.assertNotIn("executed", response)
+
+    async def test_broken_input_is_freed_without_the_garbage_collector(self):
+        events = queue.SimpleQueue()
+
+        def new_table():
+            table = set()
+            weakref.finalize(table, events.put, "freed")
+            return table
+
+        def in_thread(rows: mpreg.Input[int]):
+            table = new_table()
+            table.update(rows)
+
+        async def in_loop(rows: mpreg.Input[int]):
+            table = new_table()
+            async for row in rows:
+                table.add(row)
+
+        node = await self.start(in_thread, in_loop)
+        gc.disable()
+        self.addCleanup(gc.enable)
+        faults = [
+            lambda: node.tell("cancel", u="w"),
+            lambda: self.send(node, [], count=2),
+            lambda: node.tell("input", u="w", item="two"),
+        ]
+        for name, fault in itertools.product(["in_thread", "in_loop"], faults):
+            await self.open(node, name)
+            fault()
+            self.assertIn("error", await node.next())
+            self.assertEqual(await asyncio.to_thread(events.get, timeout=PATIENCE), "freed")
 
     async def test_input_that_a_nested_call_has_read(self):
         broken, working = (mpreg.BlockingCluster(self.node(h).url) for h in (fail_after_an_item, collecting()))
