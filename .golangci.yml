@@ -283,7 +283,7 @@ linters:
         linters: [errcheck]
         text: fmt\.Fprint
       # No program imports these modules, so their replace breaks none.
-      - path: ^(bench|test/integrations)/go\.mod$
+      - path: ^(bench|examples/shards|test/integrations)/go\.mod$
         linters: [gomoddirectives]
       # Programs that import this module ignore its replace, and use the commit that it requires.
       - path: ^mpreggrpc/go\.mod$

@@ -1,20 +1,21 @@
-// Shards is a counter service whose state is spread over its processes, and
-// moves as they start and stop. docs/guides/sharding.md explains it.
+// Shards is a counter service. Each counter has an owner among the processes,
+// which serves reads from memory and writes through to a shared database.
+// docs/guides/sharding.md explains it.
 //
-//	export MPREG_PEERS=ws://127.0.0.1:6747,ws://127.0.0.1:6748
-//	MPREG_NAME=a MPREG_PORT=6747 go run ./examples/shards &
-//	MPREG_NAME=b MPREG_PORT=6748 go run ./examples/shards &
+//	go run -C examples/shards . &
 //	mpreg call add visits 1
-//	mpreg drain a
+//	mpreg call get visits
+//
+// The database is the SQLite file counters.db. To use another file or
+// PostgreSQL, set SHARDS_DATABASE to a path or a postgres:// URL.
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/signal"
-	"sync"
 	"syscall"
 
 	"github.com/mpreg/mpreg"
@@ -40,12 +41,13 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c, err := newCounters(node, slog.Default())
+	db, err := openDatabase(ctx, cmp.Or(os.Getenv("SHARDS_DATABASE"), "counters.db"))
 	if err != nil {
 		return err
 	}
-	var following sync.WaitGroup
-	defer following.Wait()
-	following.Go(func() { c.followMembers(ctx) })
+	defer func() { _ = db.Close() }()
+	if err := registerCounters(node, db); err != nil {
+		return err
+	}
 	return node.Serve(ctx)
 }

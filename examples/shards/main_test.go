@@ -96,12 +96,13 @@ func (l *load) check() {
 // A fleet runs the program as processes on fixed ports.
 type fleet struct {
 	t         *testing.T
+	source    string // of the database
 	addresses []string
 	processes map[int]*exec.Cmd
 }
 
-func newFleet(t *testing.T, n int) *fleet {
-	f := &fleet{t: t, processes: make(map[int]*exec.Cmd)}
+func newFleet(t *testing.T, n int, source string) *fleet {
+	f := &fleet{t: t, source: source, processes: make(map[int]*exec.Cmd)}
 	for range n {
 		f.addresses = append(f.addresses, "127.0.0.1:"+testkit.FreePort(t))
 	}
@@ -114,6 +115,7 @@ func (f *fleet) start(i int) {
 	_, port, _ := net.SplitHostPort(f.addresses[i])
 	cmd := exec.CommandContext(f.t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), childVariable+"=1", fmt.Sprint("MPREG_NAME=node-", i), "MPREG_PORT="+port, "MPREG_PEERS="+f.urls())
+	cmd.Env = append(cmd.Env, "SHARDS_DATABASE="+f.source)
 	cmd.Stderr = f.t.Output()
 	if err := cmd.Start(); err != nil {
 		f.t.Fatal(err)
@@ -161,11 +163,14 @@ func (f *fleet) drain(i int) {
 }
 
 func TestProcessesLoseNoWrite(t *testing.T) {
-	testkit.Slow(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("no SIGTERM")
 	}
-	f := newFleet(t, 4)
+	forEachDatabase(t, restartProcessesUnderLoad)
+}
+
+func restartProcessesUnderLoad(t *testing.T, source string) {
+	f := newFleet(t, 4, source)
 	f.start(0)
 	f.start(1)
 	f.awaitReady(0)
