@@ -194,3 +194,22 @@ func TestOwnerServesFreshReadsFromMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestReadsDoNotKeepAStaleRecordAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, sqliteFile(t))
+		client := s.Client()
+		got, err := mpreg.Call[int](t.Context(), client, "add", "visits", 1)
+		testkit.Must(t, err)
+		_, err = s.store.save(t.Context(), "visits", record{total: 7, version: 2}) // as another owner would
+		testkit.Must(t, err)
+		for range 4 {
+			testkit.Pass(maxAge / 4)
+			got, err = mpreg.Call[int](t.Context(), client, "get", "visits")
+			testkit.Must(t, err)
+		}
+		if got != 7 {
+			t.Errorf("got %d after maxAge, want 7", got)
+		}
+	})
+}

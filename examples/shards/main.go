@@ -2,7 +2,10 @@
 // which serves reads from memory and writes through to a shared database.
 // docs/guides/sharding.md explains it.
 //
-//	go run -C examples/shards . &
+//	go run -C examples/shards .
+//
+// Then, in another terminal:
+//
 //	mpreg call add visits 1
 //	mpreg call get visits
 //

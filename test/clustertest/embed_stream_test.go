@@ -80,6 +80,27 @@ func TestStreamEndsWhenItsKeyMoves(t *testing.T) {
 	})
 }
 
+// The stream has missed the calls that went to the other node, however briefly that had the key.
+func TestStreamEndsWhenItsKeyMovesAndReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmbeddedCluster(t, 2, func(_ int, s *mpreg.Server) error {
+			return s.Register("where", mpreg.Func(idleStream, mpreg.Sharded()))
+		})
+		key := 0
+		for ownersOf(t, c.Node(0).Server(), key, 1)[0].Name != c.Node(1).Name() {
+			key++
+		}
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		stream := listenFor(t.Context(), c.Node(0).Client(mpreg.Key(key)), 3*time.Minute)
+		testkit.Pass(100 * time.Millisecond)
+		c.Node(1).Restart()
+		testkit.Pass(300 * time.Millisecond)
+		c.Node(1).Kill()
+		wantMoved(t, (<-stream).Err)
+	})
+}
+
 func TestStreamEndsWhenItsShardIsUnregistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEmbeddedCluster(t, 2, func(_ int, s *mpreg.Server) error {

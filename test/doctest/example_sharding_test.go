@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strconv"
 	"sync/atomic"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // These examples back docs/guides/sharding.md, and the host service of docs/guides/embedding.md.
@@ -98,4 +102,44 @@ func Example_guideHostService() {
 	serveUntilStopped(server)()
 	fmt.Println(<-ended)
 	// Output: http: Server closed
+}
+
+func whileOwner(ctx context.Context, server *mpreg.Server, function, key string) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	go func() {
+		defer cancel()
+		for range server.Watch(ctx) {
+			owners, _ := server.Owners(ctx, function, key, 1)
+			if len(owners) == 0 || owners[0].ID != server.ID() {
+				return
+			}
+		}
+	}()
+	return ctx, cancel
+}
+
+func TestWhileOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := mpregtest.NewCluster(t, 2)
+		first := cluster.Node(0).Server()
+		listen := mpreg.Func(func() {}, mpreg.Sharded())
+		first.MustRegister("listen", listen)
+		var rooms [16]context.Context
+		for i := range rooms {
+			room, cancel := whileOwner(t.Context(), first, "listen", strconv.Itoa(i))
+			t.Cleanup(cancel)
+			rooms[i] = room
+		}
+		synctest.Wait()
+		cluster.Node(1).Server().MustRegister("listen", listen)
+		cluster.WaitConverged()
+		synctest.Wait()
+		for i, room := range rooms {
+			owners, err := first.Owners(t.Context(), "listen", strconv.Itoa(i), 1)
+			check(err)
+			if got, want := room.Err() != nil, owners[0].ID != first.ID(); got != want {
+				t.Errorf("room %d has ended: got %t, want %t", i, got, want)
+			}
+		}
+	})
 }

@@ -49,7 +49,8 @@ func respondWithError(w http.ResponseWriter, r *http.Request, err error) {
 
 func sessionAsToken(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if cookie, err := r.Cookie("session"); err == nil && r.Header.Get("Authorization") == "" {
+		hasToken := strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ")
+		if cookie, err := r.Cookie("session"); err == nil && !hasToken {
 			r = r.Clone(r.Context())
 			r.Header.Set("Authorization", "Bearer "+cookie.Value)
 		}

@@ -1,0 +1,58 @@
+package worker
+
+import (
+	"context"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// callWhileOwner calls the worker of a slot. It ends a stream whose key moves to another worker of this node.
+func (g *group) callWhileOwner(ctx context.Context, s *slot, call *callState) (codec.Value, *rpcerr.Error) {
+	m := s.member
+	if !call.owned || !call.streams() {
+		return m.worker.call(ctx, s, call)
+	}
+	key := call.Key
+	ownership := registry.Ownership{
+		Owns:    func() bool { return m.owns(key) },
+		Changed: g.nextChange,
+		Recheck: time.Second, // keys also move when a worker stops or resumes responding
+	}
+	ctx, stop := ownership.Watch(ctx, m.worker.node.Config.DrainTimeout)
+	v, err := m.worker.call(ctx, s, call)
+	if moved := stop(); moved != nil {
+		return codec.Value{}, moved
+	}
+	return v, err
+}
+
+// owns reports whether the member's worker owns a key.
+func (m *member) owns(key uint64) bool {
+	g := m.group
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	owner := g.ownerFor(slotRequest{Entrant: admission.Entrant{Key: key}, owned: true})
+	return owner != nil && owner.worker == m.worker
+}
+
+// nextChange returns a channel that is closed when a worker next joins or leaves the group.
+func (g *group) nextChange() <-chan struct{} {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.changed == nil {
+		g.changed = make(chan struct{})
+	}
+	return g.changed
+}
+
+// signalChange closes the channel of nextChange. The caller holds g.mu.
+func (g *group) signalChange() {
+	if g.changed != nil {
+		close(g.changed)
+		g.changed = nil
+	}
+}
