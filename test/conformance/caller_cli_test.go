@@ -54,6 +54,9 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	} else if r.mayBePartial() {
 		args = append(args, "--envelope")
 	}
+	if r.key != "" {
+		args = append(args, "--key="+r.key)
+	}
 	process := exec.CommandContext(ctx, filepath.Join(cliDir, "mpreg"), append(args, "--output=json", "--timeout="+r.timeout.String())...)
 	process.Cancel = func() error { return process.Process.Signal(os.Interrupt) }
 	process.WaitDelay = testkit.Patience

@@ -98,6 +98,9 @@ func (r request) options() (opts []mpreg.CallOption) {
 	if r.idempotent {
 		opts = append(opts, mpreg.Idempotent())
 	}
+	if r.key != "" {
+		opts = append(opts, mpreg.Key(r.key))
+	}
 	if r.hedge > 0 {
 		opts = append(opts, mpreg.Hedge(r.hedge))
 	}

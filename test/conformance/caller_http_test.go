@@ -86,6 +86,9 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	if r.timeout > 0 {
 		query.Set("timeout", r.timeout.String())
 	}
+	if r.key != "" {
+		query.Set("key", r.key)
+	}
 	if r.plainFanOut() {
 		query["each"] = r.commands[0].AtEach
 	} else if r.mayBePartial() {

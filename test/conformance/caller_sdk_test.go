@@ -31,7 +31,7 @@ func connectSDK(t *testing.T, e endpoint) sendFunc {
 		wait := s.start("send", map[string]any{"client": client, "request": map[string]any{
 			"id": id, "commands": r.commands, "plain": plain, "stream": r.onItem != nil, "input": r.input != nil,
 			"timeout_ms": r.timeout.Milliseconds(), "headers": r.headers, "binary": r.binary, "idempotent": r.idempotent,
-			"hedge_ms": r.hedge.Milliseconds(), "read_timeout_ms": r.readTimeout.Milliseconds(),
+			"key": r.key, "hedge_ms": r.hedge.Milliseconds(), "read_timeout_ms": r.readTimeout.Milliseconds(),
 		}})
 		defer context.AfterFunc(ctx, func() { s.start("cancel", map[string]any{"request": id}) })()
 		var resp response

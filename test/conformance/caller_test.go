@@ -46,6 +46,7 @@ type request struct {
 	timeout  time.Duration
 	headers  map[string]string
 	hedge    time.Duration
+	key      string // of a plain call or stream
 
 	idempotent bool // the client may resend the request; callers without retries ignore it
 

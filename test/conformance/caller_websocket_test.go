@@ -145,6 +145,10 @@ func (s *socket) send(ctx context.Context, r request, onBehalfOf string) respons
 		cmd.Args = append(slices.Clip(cmd.Args), encode(nil))
 		m.Cmds = []command{cmd}
 	}
+	if r.key != "" {
+		m.Cmds = slices.Clone(m.Cmds)
+		m.Cmds[0].Key = r.key
+	}
 	if r.onItem != nil {
 		m.Stream, m.Window = true, window
 		if s.countsBytes {

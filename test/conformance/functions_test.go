@@ -89,9 +89,10 @@ func functions(h goHost, p *probes) map[string]function {
 		"block-then-fill":           {fn: s.blockThenFill},
 		"block-with":                {fn: s.blockWith},
 
-		"count":   {fn: s.count},
-		"trickle": {fn: s.trickle, idempotent: true},
-		"flood":   {fn: s.flood},
+		"count":           {fn: s.count},
+		"trickle":         {fn: s.trickle, idempotent: true},
+		"trickle-sharded": {fn: s.trickle, sharded: true},
+		"flood":           {fn: s.flood},
 
 		"consume":     {fn: s.consume, idempotent: true},
 		"consume-one": {fn: s.consumeOne, idempotent: true},

@@ -1,8 +1,6 @@
 package conformance_test
 
 import (
-	"errors"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
@@ -33,9 +31,15 @@ func outageBeforeJoin(c *cell) {
 	got := c.do(call("missing"))
 	c.wantError(got, mpreg.NotFound, no)
 	c.wantDetails(got, details{"lost": true})
-	if !errors.Is(got.Err, mpreg.Unavailable) {
-		c.Errorf("got %v, want an error that matches Unavailable", got.Err)
+
+	// Callers also need that detail to recognize an outage behind another function.
+	got = c.do(call("nested", "missing", ""))
+	c.wantError(got, mpreg.NotFound, yes)
+	source := got.Err.Details
+	if cause, ok := source["cause"].(map[string]any); ok {
+		source, _ = cause["details"].(map[string]any)
 	}
+	c.wantJSON(source["lost"], true)
 }
 
 func outsiderAtSeed(c *cell) {

@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -81,5 +82,35 @@ func shardedFunction(c *cell) {
 	}
 	if got := c.await(req); got.Err != nil || len(got.Results) != len(commands) {
 		c.Fatalf("got %v, want %d results", got, len(commands))
+	}
+}
+
+func movedStream(c *cell) {
+	const keys = 20 // each moves with a probability of one half
+	cfg := mpreg.Config{DrainTimeout: 500 * time.Millisecond}
+	c.ownCluster(cfg)
+	if c.executor == remote { // so far, only the entry node has that timeout
+		c.crashPeer(c.executingNode())
+		c.nodes = []*node{c.entry}
+		c.host = c.addNode(settings{config: cfg}, true)
+	}
+	p := c.newProbe()
+	defer p.release()
+	ends := make(chan response, keys)
+	for key := range keys {
+		r := call("trickle-sharded", p.key)
+		r.key = fmt.Sprint("room-", key)
+		req, began := c.startStream(r)
+		testkit.Within(c, "the first item", began)
+		testkit.Within(c, "the run", p.started)
+		go func() { ends <- <-req.response }()
+	}
+	c.addHost()
+	got := testkit.Within(c, "the end of a stream", ends)
+	c.wantError(got, mpreg.Unavailable, yes)
+	c.wantDetails(got, details{"moved": true})
+	p.release()
+	for range keys - 1 {
+		testkit.Within(c, "the end of the other streams", ends)
 	}
 }

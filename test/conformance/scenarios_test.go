@@ -40,6 +40,7 @@ var scenarios = []scenario{
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
 	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
 	{"routing/sharded", shardedFunction, "A sharded function needs a key, whose calls wait for its owner although another provider is idle."},
+	{"routing/moved-stream", movedStream, "A stream of a sharded function ends as unavailable after its key has moved."},
 	{"availability/joining", joiningCoordinator, "A node that has just started waits for the functions of the others."},
 	{"availability/ready", readyReplacement, "Once a new provider is ready, the old one can stop."},
 	{"availability/connection", brokenConnection, "An idempotent call survives a broken connection to its only provider."},
@@ -318,7 +319,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"values/*", "oncall/signatures", "oncall/in-caller", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
-			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced",
+			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "routing/moved-stream",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},

@@ -101,6 +101,7 @@ suite.run({
     running.set(request.id, abort);
     const { timeout_ms, headers, idempotent, hedge_ms } = request;
     const settings = { signal: abort.signal, timeout: timeout_ms || undefined, headers: headers ?? undefined, idempotent, hedge: hedge_ms || undefined };
+    if (request.key) settings.key = request.key;
     try {
       return await perform(clusters.get(client).with(settings), request);
     } catch (error) {

@@ -20,6 +20,8 @@ FROM_JSON = {"": lambda value: value, "bytes": base64.b64decode, "float32": lamb
 def view(cluster, request):
     timeout = request["timeout_ms"] / 1000 or None
     cluster = cluster.options(timeout=timeout, headers=request["headers"] or {}, idempotent=request["idempotent"])
+    if request.get("key"):
+        cluster = cluster.options(key=request["key"])
     return cluster.options(hedge=request["hedge_ms"] / 1000) if request.get("hedge_ms") else cluster
 
 

@@ -133,6 +133,13 @@ function probedFunctions(worker) {
         yield await block.call(this, key);
       },
     },
+    "trickle-sharded": {
+      sharded: true,
+      async *run(key) {
+        yield "first";
+        yield await block.call(this, key);
+      },
+    },
     async *flood(key) {
       const report = await enter(this, key);
       try {

@@ -159,6 +159,7 @@ def probed_functions(worker):
         ("block-stubbornly-serially", block_stubbornly, {"max_concurrent": 1}),
         ("block-then-fill", block_then_fill, {}),
         ("trickle", trickle, {"idempotent": True}),
+        ("trickle-sharded", trickle, {"sharded": True}),
         ("flood", flood, {}),
     ]:
         yield mpreg.function(name=name, **options)(function)
