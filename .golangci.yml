@@ -63,6 +63,7 @@ linters:
             - "!${config-path}/mpregotel/**"
             - "!${config-path}/dashboards/**"
             - "!${config-path}/test/integrations/**"
+            - "!${config-path}/test/oncalltest/**"
           deny:
             - pkg: github.com/prometheus
               desc: "a program that embeds a node should carry only the code that it uses: metrics are in mpregprom"

@@ -102,7 +102,10 @@ var healthy = []scenario{
 			s.MustRegister("report", func(ctx context.Context) error { return sleep(ctx, 15*minute) })
 			s.MustRegister("feed", func(ctx context.Context) iter.Seq2[int, error] {
 				return func(yield func(int, error) bool) {
-					for w.minutes() < 3 && w.wait(second) && yield(1, nil) {
+					for w.minutes() < 3 && w.wait(second) {
+						if !yield(1, nil) {
+							return
+						}
 					}
 					<-ctx.Done()
 				}

@@ -44,7 +44,10 @@ var incidents = []scenario{
 		}},
 	{name: "deadlock", healthy: 10 * minute, first: "^get .*node-2", run: users,
 		serve: faulty(func(_ context.Context, w *world, node int) error {
-			for node == 2 && w.faulty.Load() && w.wait(20*second) {
+			for node == 2 && w.faulty.Load() {
+				if !w.wait(20 * second) {
+					break
+				}
 			}
 			return nil
 		})},

@@ -113,7 +113,7 @@ class RequestTest(AsyncCase):
             (ValueError, "another request", lambda: request.add("g", [foreign["x"]])),
             (ValueError, "another request", lambda: request.returns(foreign)),
             (TypeError, "set options on the command", command["x"].optional),
-            (TypeError, "only one list", lambda: command.each()["x"].each()),
+            (TypeError, "only one list", command.each()["x"].each),
             (TypeError, "after takes commands", lambda: command.after("name")),
             (TypeError, "each", lambda: list(command)),
             (ValueError, "at least one", command.at_each),
