@@ -33,7 +33,7 @@ func outageBeforeJoin(c *cell) {
 	c.wantDetails(got, details{"lost": true})
 
 	// Callers also need that detail to recognize an outage behind another function.
-	got = c.do(call("nested", "missing", ""))
+	got = c.do(call("nested", c.nameOf("missing"), ""))
 	c.wantError(got, mpreg.NotFound, yes)
 	source := got.Err.Details
 	if cause, ok := source["cause"].(map[string]any); ok {
