@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -127,14 +128,17 @@ func TestHTTPStatus(t *testing.T) {
 		{mpreg.Errorf(mpreg.InvalidArgument, "no"), 400},
 		{mpreg.Errorf(mpreg.Unauthenticated, "who"), 401},
 		{mpreg.Errorf(mpreg.PermissionDenied, "not you"), 403},
-		{mpreg.Errorf(mpreg.ResourceExhausted, "full"), 503},
+		{mpreg.Errorf(mpreg.ResourceExhausted, "full"), 429},
 		{mpreg.Errorf(mpreg.Unavailable, "gone"), 503},
 		{mpreg.Errorf(mpreg.DeadlineExceeded, "late"), 504},
 		{mpreg.Errorf(mpreg.Internal, "a panic"), 500},
-		{mpreg.Errorf(mpreg.NotFound, "no orders.list"), 500}, // a function of ours is missing, not a product
+		{&mpreg.Error{Code: mpreg.NotFound, Executed: mpreg.ExecutedNo}, 503}, // a function of ours is missing, not a product
 		{errors.New("odd"), 500},
 	} {
-		if got := httpStatus(test.err); got != test.want {
+		w := httptest.NewRecorder()
+		routes := api{log: testkit.Quiet}
+		routes.fail(w, httptest.NewRequest(http.MethodGet, "/orders", nil), test.err)
+		if got := w.Code; got != test.want {
 			t.Errorf("%v: status %d, want %d", test.err, got, test.want)
 		}
 	}

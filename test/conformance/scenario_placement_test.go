@@ -90,8 +90,7 @@ func movedStream(c *cell) {
 	cfg := mpreg.Config{DrainTimeout: 500 * time.Millisecond}
 	c.ownCluster(cfg)
 	if c.executor == remote { // so far, only the entry node has that timeout
-		c.crashPeer(c.executingNode())
-		c.nodes = []*node{c.entry}
+		testkit.Must(c, c.executingNode().UnregisterAndWait(c.ctx, "trickle-sharded"))
 		c.host = c.addNode(settings{config: cfg}, true)
 	}
 	p := c.newProbe()
