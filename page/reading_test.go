@@ -68,7 +68,7 @@ func TestReading(t *testing.T) {
 			b.script(`const move = () => document.querySelector("#functions a").dispatchEvent(new PointerEvent("pointermove", {bubbles: true}));
 				move();
 				globalThis.moving = setInterval(move, 10);
-				for (const entry of nodes.a.growth) Object.assign(entry, {errors: 20, failed: 10, rejected: 10});`)
+				for (const entry of nodes.a.growth) Object.assign(entry, {errors: 40, failed: 20, rejected: 20});`)
 			b.sees("#alarm", "3 problems")
 			b.expect(position, before)
 			b.script("clearInterval(moving);")
