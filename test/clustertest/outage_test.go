@@ -79,3 +79,22 @@ func TestOutageDiffersFromMissingRecord(t *testing.T) {
 		})
 	}
 }
+
+// The error of a failed input has that input's code, which is also the code for a shard without a provider.
+func TestFailedInputIsNoMissingShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmbeddedCluster(t, 3, registerShowService)
+		c.Node(0).Server().MustRegister("search", func(any) int { return 1 }, "shard=0")
+		r := mpreg.NewRequest()
+		hits := r.Add("search", r.Add("show")).AtEach("shard=*")
+		r.Add("echo", hits).Optional(0, "fallback")
+		resp, err := c.Node(0).Client().Do(t.Context(), r)
+		testkit.Must(t, err)
+		if err := resp.Err(hits); !errors.Is(err, mpreg.NotFound) {
+			t.Errorf("got %v, want the error of the input", err)
+		}
+		if got := c.Node(0).Server().Status().MissingShards; got != 0 {
+			t.Errorf("got %d missing shards, want none", got)
+		}
+	})
+}
