@@ -18,10 +18,11 @@ var (
 	FaultThreshold = Threshold{Ratio: 0.01, Evidence: 4, RecoveryEvidence: 5}
 
 	// ErrorThreshold applies to other errors. They may stand for a broken database, but also for a user's typing mistake.
-	ErrorThreshold = Threshold{Ratio: 0.1, Evidence: 9, RecoveryEvidence: 8}
+	ErrorThreshold = Threshold{Ratio: 0.1, Evidence: 9, RecoveryEvidence: 12}
 
-	// CriticalThreshold makes errors of either kind an outage.
-	CriticalThreshold = Threshold{Ratio: 0.25, Evidence: 6, RecoveryEvidence: 8}
+	// CriticalThreshold makes errors of either kind an outage. Its RecoveryEvidence is high, so that a few lucky calls do
+	// not lower the severity. An outage also ends when the errors have recovered by ErrorThreshold.
+	CriticalThreshold = Threshold{Ratio: 0.25, Evidence: 6, RecoveryEvidence: 24}
 
 	// SlowThreshold applies to [SlowCalls]. It is high, because a batch job may add many long calls without delaying others.
 	SlowThreshold = Threshold{Ratio: 2.0 / 3, Evidence: 5, RecoveryEvidence: 8}

@@ -36,6 +36,9 @@ func (f *function) update(now time.Time, counters *observe.Activity) {
 	f.faults.update(now, w, condition{faults, health.FaultThreshold, grace})
 	f.errors.update(now, w, condition{(*interval).FailedRuns, health.ErrorThreshold, grace})
 	f.outage.update(now, w, condition{(*interval).FailedRuns, health.CriticalThreshold, grace})
+	if f.errors.cleared.Equal(now) {
+		f.outage = alarm{cleared: now}
+	}
 	if !f.baseline.known() {
 		return
 	}
