@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -23,6 +22,8 @@ import (
 )
 
 // This file has the code of docs/guides/web-services.md, and checks what the page says about it.
+
+var logger = testkit.Quiet
 
 func bookHandler(server *mpreg.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -42,7 +43,7 @@ func bookHandler(server *mpreg.Server) http.HandlerFunc {
 }
 
 func respondWithError(w http.ResponseWriter, r *http.Request, err error) {
-	slog.InfoContext(r.Context(), "request failed", "err", err)
+	logger.InfoContext(r.Context(), "request failed", "err", err)
 	status := mpreg.HTTPStatus(err)
 	http.Error(w, http.StatusText(status), status)
 }
@@ -75,7 +76,7 @@ func feedHandler(stopping context.Context, server *mpreg.Server) http.HandlerFun
 		_ = response.Flush() // the first event may take a long time
 		for seats, err := range mpreg.Stream[int](ctx, client, "seats.watch") {
 			if err != nil {
-				slog.InfoContext(ctx, "feed ended", "err", err)
+				logger.InfoContext(ctx, "feed ended", "err", err)
 				return
 			}
 			_ = response.SetWriteDeadline(time.Now().Add(5 * time.Second)) // the browser may have stopped reading
