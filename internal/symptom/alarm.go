@@ -62,8 +62,8 @@ func (a *alarm) raiseIfExceeded(now time.Time, w *window, c condition) {
 // hasRecovered reports whether the latest calls are below the threshold, and clearly better than the alarm's earlier ones.
 func (a *alarm) hasRecovered(now time.Time, w *window, c condition) bool {
 	const (
-		maxExpected = 0.99 // so that one success after many failures proves nothing
-		falseAlarm  = 0.8  // of the threshold; calls that average less have only exceeded it by chance
+		maxExpected = 0.998 // so that it takes two successes to end an outage
+		falseAlarm  = 0.8   // of the threshold; calls that average less have only exceeded it by chance
 	)
 	var latest health.Share
 	quiet := true
