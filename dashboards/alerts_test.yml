@@ -112,7 +112,7 @@ tests:
           - exp_labels: {severity: warning, job: mpreg, instance: b, function: f}
             exp_annotations:
               summary: f is slow on b but not on other nodes
-              description: Half of its calls there take 550ms or more.
+              description: Two thirds of its calls there take 400ms or more.
 
   - name: a node with a few calls, all slow, does not alert
     interval: 30s
