@@ -29,12 +29,13 @@ var shardLocs = func() (locs [shards]string) {
 type workload func(c *mpreg.Client, size int) operation
 
 // deployment says which features are enabled on every node of a cluster.
-type deployment struct{ tls, access, metrics bool }
+type deployment struct{ tls, access, metrics, tracing bool }
 
 var (
 	plainCluster   = deployment{}
 	accessCluster  = deployment{access: true}
 	securedCluster = deployment{tls: true, access: true, metrics: true}
+	tracedCluster  = deployment{tls: true, access: true, metrics: true, tracing: true}
 )
 
 // run returns a contender that runs w on a cluster of its own.
@@ -86,6 +87,11 @@ func (d deployment) start(ctx context.Context, cfg mpreg.Config, register func(*
 			return nil, nil, closedBecause(err, running)
 		}
 		opts = append(opts, mpreg.WithTLS(config))
+	}
+	if d.tracing {
+		spans := newRecorder()
+		running = append(running, spans)
+		opts = append(opts, mpreg.WithTracer(oneInHundred(spans)))
 	}
 	setup := []func(*mpreg.Server) error{register}
 	if d.metrics {

@@ -60,6 +60,7 @@ var contenders = []contender{
 	mpregText,
 	mpregOptions,
 	mpregRelay,
+	mpregReplicas,
 	netRPC.contender(messageMethod),
 	jsonRPC,
 	natsMicro,

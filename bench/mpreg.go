@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
@@ -48,6 +49,13 @@ var mpregOptions = contender{
 var mpregRelay = contender{
 	name:    "mpreg cbor, relayed",
 	servers: []server{echoNode(echoMessage), mpregNode(mpreg.Config{}, nil)},
+	connect: echoClient(cbor),
+}
+
+// mpregReplicas is like mpregRelay, but the node has four providers to choose from.
+var mpregReplicas = contender{
+	name:    "mpreg cbor, four replicas",
+	servers: append(slices.Repeat([]server{echoNode(echoMessage)}, 4), mpregNode(mpreg.Config{}, nil)),
 	connect: echoClient(cbor),
 }
 

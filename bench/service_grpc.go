@@ -21,6 +21,7 @@ type grpcOptions struct {
 var (
 	// grpcDefaults leaves the windows to grpc-go's estimate of the bandwidth-delay product.
 	grpcDefaults = grpcOptions{
+		server: []grpc.ServerOption{grpc.MaxRecvMsgSize(maxMessage)},
 		client: []grpc.DialOption{grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage))},
 	}
 
