@@ -20,7 +20,7 @@ var defaultsSection = versus("defaults",
 	[]match{
 		withDefaults("10 kB of bytes", echoOperation, 10_000, manyCallers),
 		withDefaults("1 MB of bytes", echoOperation, 1_000_000, 4),
-		withDefaults("8 MB of bytes", echoOperation, 8_000_000, 2),
+		withDefaults("8 MB of bytes", echoOperation, 8_000_000, 4),
 		withDefaults("1,536 floats", floatsOperation, 1536, manyCallers),
 		withDefaults("90% 100 B, 9% 10 kB, 1% 1 MiB", mixedOperation, 0, manyCallers),
 		withDefaults("one call in 50 waits 1 ms", missOperation, echoBytes, manyCallers),

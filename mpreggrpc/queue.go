@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
 )
 
 // maxQueuedBytes is about what gRPC buffers by default. Programs rely on that: they may send
@@ -26,14 +27,19 @@ type queue struct {
 
 func (q *queue) init() { q.changed.L = &q.mu }
 
-// push adds an encoded message, and copies it if the client would reuse its memory. It reports false if the queue is closed.
-func (q *queue) push(v mpreg.Value) bool {
+// push adds an encoded message, and reports false if the queue is closed. buffer is the pooled memory that holds the
+// message, which the queue takes over. If buffer is nil, the message is copied, because the client reuses its memory.
+func (q *queue) push(v mpreg.Value, buffer []byte) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if !q.awaitRoom() {
 		return false
 	}
-	q.waiting.addBorrowed(v)
+	if buffer == nil {
+		q.waiting.addBorrowed(v)
+	} else {
+		q.waiting.addOwned(v, buffer)
+	}
 	return true
 }
 
@@ -98,9 +104,10 @@ func (q *queue) close() {
 
 // A batch is a list of encoded messages. Batches are pooled, so that an idle stream holds no memory for them.
 type batch struct {
-	values []mpreg.Value
-	size   int    // of values, in bytes
-	data   []byte // holds the values, except for the largest
+	values  []mpreg.Value
+	size    int      // of values, in bytes
+	data    []byte   // holds the values that were copied or encoded
+	buffers [][]byte // pooled memory that holds other values
 }
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
@@ -113,6 +120,11 @@ func newBatch() *batch {
 func (b *batch) add(v mpreg.Value) {
 	b.values = append(b.values, v)
 	b.size += len(v.Bytes())
+}
+
+func (b *batch) addOwned(v mpreg.Value, buffer []byte) {
+	b.buffers = append(b.buffers, buffer)
+	b.add(v)
 }
 
 func (b *batch) addBorrowed(v mpreg.Value) {
@@ -134,8 +146,15 @@ func (b *batch) addMessage(m any) (err error) {
 
 // release returns b, which may be nil, to the pool. Its values must have been cleared.
 func (b *batch) release() {
-	if b != nil && cap(b.data) <= 8*maxQueuedBytes {
-		*b = batch{values: b.values[:0], data: b.data[:0]}
+	if b == nil {
+		return
+	}
+	for _, buffer := range b.buffers {
+		bulk.Put(buffer)
+	}
+	clear(b.buffers)
+	if cap(b.data) <= 8*maxQueuedBytes {
+		*b = batch{values: b.values[:0], data: b.data[:0], buffers: b.buffers[:0]}
 		batches.Put(b)
 	}
 }

@@ -235,6 +235,34 @@ func TestUnreadStreamsAreBounded(t *testing.T) {
 	})
 }
 
+// TestLargeItemsKeepTheirContent sends items whose buffers pass from one goroutine to the next, and are then reused.
+func TestLargeItemsKeepTheirContent(t *testing.T) {
+	sizes := []int{32 << 10, 32 << 10, 10, 17 << 10, 63 << 10, 5 << 10, 70 << 10, 20 << 10}
+	body := func(i int) string { return strings.Repeat(string(rune('A'+i)), sizes[i%len(sizes)]) }
+	const items = 48
+	onEachPath(t, func(t *testing.T, connect func(service) pb.TestServiceClient) {
+		stream, err := connect(service{bidi: echo}).FullDuplexCall(t.Context())
+		must(t, err)
+		go func() {
+			for i := range items {
+				_ = stream.Send(&pb.StreamingOutputCallRequest{Payload: payload(body(i))}) // Recv has the error
+			}
+			_ = stream.CloseSend()
+		}()
+		var received [items]*pb.StreamingOutputCallResponse
+		for i := range received {
+			synctest.Wait() // so that the queues fill up
+			received[i], err = stream.Recv()
+			must(t, err)
+		}
+		for i, response := range received {
+			if got := string(response.GetPayload().GetBody()); got != body(i) {
+				t.Errorf("item %d has %d bytes and starts with %.8q, want %d and %.8q", i, len(got), got, len(body(i)), body(i))
+			}
+		}
+	})
+}
+
 func TestHandlerReusesRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 2, service{up: func(s upStream) error {

@@ -56,7 +56,7 @@ type chunkFrame struct {
 	body               []byte
 }
 
-// parseChunk parses a CHUNK frame, which may be truncated after its header.
+// parseChunk parses a CHUNK frame.
 func parseChunk(frame []byte) (c chunkFrame, err error) {
 	flags := frame[1]
 	c.first, c.last, c.abort = flags&wire.FlagFirst != 0, flags&wire.FlagLast != 0, flags&wire.FlagAbort != 0
@@ -237,30 +237,6 @@ func (a *assembler) reportOversized(in *inboundLane) {
 		a.h.Oversized(LargeFrame, in.head, clamp(in.total))
 	}
 	in.reported, in.head = true, nil
-}
-
-// directTarget returns the frame into which the size bytes of a chunk's body can be read
-// directly, and reserves them. If it returns nil, the caller must use [assembler.chunk].
-func (a *assembler) directTarget(c chunkFrame, size uint64) *Large {
-	in := a.open[c.lane]
-	if in == nil || in.frame == nil || c.first || c.abort || size == 0 || size > LargeMessage {
-		return nil
-	}
-	if left := in.total - in.received; size > left || c.last && size < left || !a.reserve(in, int(size)) {
-		return nil
-	}
-	return in.frame
-}
-
-// commit records that size bytes were read into the frame returned by directTarget.
-func (a *assembler) commit(c chunkFrame, size int) (err error) {
-	in := a.open[c.lane]
-	in.received += uint64(size)
-	in.frame.size += size
-	if c.last {
-		return a.finish(c.lane, in)
-	}
-	return nil
 }
 
 // finish delivers a frame after its last chunk and closes the lane.

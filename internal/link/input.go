@@ -54,7 +54,7 @@ func (c *conn) readPayload(p []byte) (n int, err error) {
 	in := &c.in
 	switch {
 	case !in.empty(), in.err != nil:
-	case len(p) >= maxInputBuffer: // bypass the buffer
+	case len(p) >= minInputBuffer: // bypass the buffer
 		n, in.err = c.receive(p)
 	default:
 		var got int

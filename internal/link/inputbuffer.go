@@ -3,8 +3,9 @@ package link
 import "github.com/mpreg/mpreg/internal/bulk"
 
 const (
-	// maxInputBuffer is the size of a pooled input buffer. Larger messages bypass it; but see [reader.fastLimit].
-	maxInputBuffer = 16 << 10
+	// minInputBuffer is the size of the pooled buffer that small messages share. A larger message gets a buffer of
+	// its own size, which the Handler can take over; see [reader.TakeBuffer].
+	minInputBuffer = 16 << 10
 
 	// waitBuffer is the size of the buffer in which a link waits for input if it has no [socketReader].
 	waitBuffer = 512
@@ -27,18 +28,38 @@ type inputBuffer struct {
 
 func (b *inputBuffer) empty() bool { return b.from == b.to }
 
-// reserve makes room for n unread bytes in pooled memory, and returns the free space.
+// reserve makes space for n unread bytes in pooled memory, and returns the part into which to read.
+//
+// For a message above minInputBuffer, that part ends after the header of the following frame. One read then completes
+// the message and announces the size of the next, and none of the next payload has to be moved to another buffer.
 func (b *inputBuffer) reserve(n int) []byte {
-	switch size := max(n, b.to-b.from, maxInputBuffer); {
+	size := max(n+maxFrameHeader, b.to-b.from, minInputBuffer)
+	switch {
 	case len(b.pooled) < size:
 		smaller := b.pooled
-		b.pooled = bulk.Get(size)[:size]
+		b.pooled = bulk.Get(size)
+		b.pooled = b.pooled[:cap(b.pooled)]
 		b.move(b.pooled)
 		bulk.Put(smaller)
 	case b.empty(), b.from+n > len(b.buf):
 		b.move(b.buf)
 	}
-	return b.buf[b.to:]
+	return b.buf[b.to:min(b.from+size, len(b.buf))]
+}
+
+// takeIfFilledBy gives up the pooled memory and returns it, if data are the bytes that were consumed last and fill most
+// of that memory. Otherwise it returns nil. Limits count only the size of data, so its buffer must not hold much more.
+func (b *inputBuffer) takeIfFilledBy(data []byte) []byte {
+	buffer := b.pooled
+	fillsBuffer := len(data) > minInputBuffer && len(data) >= len(buffer)*3/4
+	if !fillsBuffer || b.from == 0 {
+		return nil
+	}
+	if consumedLast := &data[len(data)-1] == &b.buf[b.from-1]; !consumedLast {
+		return nil
+	}
+	b.detach()
+	return buffer
 }
 
 // move moves the unread bytes to the start of buf.
@@ -74,7 +95,7 @@ func (b *inputBuffer) release() {
 	b.from, b.to = 0, 0
 }
 
-// detach abandons the current memory, because a task may still use it.
+// detach abandons the current memory, because a task or the Handler may still use it.
 func (b *inputBuffer) detach() {
 	b.pooled, b.small = nil, nil
 	if b.empty() {

@@ -63,8 +63,7 @@ func (m *largeSend) writeFragment(out *output) {
 	out.frame(first, size, nil, parts)
 }
 
-// writeChunk writes the next piece as a CHUNK frame. That gets a websocket message of its own, so that the peer can read
-// it directly into its lane.
+// writeChunk writes the next piece as a CHUNK frame. The frame fills a websocket message of its own.
 func (m *largeSend) writeChunk(out *output) {
 	h := wire.FrameHeader{Kind: wire.KindChunk, ID: m.lane}
 	if !m.started() {

@@ -7,21 +7,48 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// mask masks or unmasks a payload with a key of 4 bytes. Repeating the key lets it use vector instructions.
+// mask masks or unmasks a payload in place, with a key of 4 bytes.
 func mask(payload, key []byte) {
-	const repeated = 2 << 10
-	if len(payload) < repeated {
+	if len(payload) < repeatedKeyBytes {
 		unmask(payload, key)
 		return
 	}
-	keys := bulk.Get(repeated)[:repeated] // an array would make most senders grow their stack
+	maskInto(payload, payload, key)
+}
+
+// repeatedKeyBytes is the length to which a key is repeated, so that masking can use vector instructions.
+const repeatedKeyBytes = 2 << 10
+
+// maskInto stores the masked bytes of src in dst, which is src itself or does not overlap it.
+func maskInto(dst, src, key []byte) {
+	keys := bulk.Get(repeatedKeyBytes)[:repeatedKeyBytes] // an array would make most senders grow their stack
 	for n := copy(keys, key); n < len(keys); n *= 2 {
 		copy(keys[n:], keys[:n])
 	}
-	for len(payload) > 0 {
-		payload = payload[subtle.XORBytes(payload, payload, keys):]
+	for done := 0; done < len(src); {
+		done += subtle.XORBytes(dst[done:], src[done:], keys)
 	}
 	bulk.Put(keys)
+}
+
+// A maskKey is the key for the next byte of a payload that is masked in pieces.
+type maskKey [maskBytes]byte
+
+// advance moves the key past n bytes of the payload.
+func (k *maskKey) advance(n int) { *k = maskKey{k[n%4], k[(n+1)%4], k[(n+2)%4], k[(n+3)%4]} }
+
+// appendMasked appends the next piece to dst, which must have the capacity. A large piece is copied and masked in one pass.
+func (k *maskKey) appendMasked(dst, piece []byte) []byte {
+	start := len(dst)
+	dst = dst[:start+len(piece)]
+	if len(piece) < repeatedKeyBytes {
+		copy(dst[start:], piece)
+		unmask(dst[start:], k[:])
+	} else {
+		maskInto(dst[start:], piece, k[:])
+	}
+	k.advance(len(piece))
+	return dst
 }
 
 // unmask removes the mask of a payload. RFC 6455, section 5.3.

@@ -26,7 +26,7 @@ func TestReadBuffer(t *testing.T) {
 			if rapid.Bool().Draw(t, "end with data") {
 				r = iotest.DataErrReader(r)
 			}
-			head, err := b.fill(r, 0)
+			head, err := b.fill(r)
 			m := largeMessage{data: head, size: int64(len(head))}
 			if err == nil {
 				m, err = readLarge(head, r, limit, unmetered{})
@@ -45,7 +45,7 @@ func TestReadBuffer(t *testing.T) {
 func TestReadBufferFails(t *testing.T) {
 	var b readBuffer
 	broken := errors.New("broken")
-	got, err := b.fill(io.MultiReader(bytes.NewReader([]byte("some")), iotest.ErrReader(broken)), 0)
+	got, err := b.fill(io.MultiReader(bytes.NewReader([]byte("some")), iotest.ErrReader(broken)))
 	if string(got) != "some" || !errors.Is(err, broken) {
 		t.Errorf("fill returned %q, %v", got, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/wire"
@@ -40,7 +39,7 @@ func newUnpacker(h Handler, limit int64, discarding *atomic.Bool, overrun func(s
 // setLimit sets the maximum frame size.
 func (u *unpacker) setLimit(limit int64) { u.limit, u.lanes.limit = limit, limit }
 
-// Message handles a message that stream did not. It delivers every parsable frame and then
+// Message implements consumer. It delivers every parsable frame and then
 // reports the first error.
 func (u *unpacker) Message(kind Kind, data []byte) bool {
 	switch {
@@ -132,42 +131,4 @@ func (u *unpacker) frame(frame []byte) {
 	default:
 		u.h.Message(Frame, frame)
 	}
-}
-
-// stream starts reading a message. If that is a single chunk, as is usual for large
-// frames, stream reads it directly into its lane and sets ended. Otherwise it leaves rest
-// unhandled bytes in head, which must hold maxChunkHeader bytes. Errors other than EOF are
-// left for the next read to report.
-func (u *unpacker) stream(r io.Reader, head []byte) (rest int, ended bool) {
-	n, _ := r.Read(head)
-	size, before := binary.Uvarint(head[:n])
-	if before <= 0 || n < before+minFrame || wire.FrameKind(head[before]) != wire.KindChunk {
-		return n, false
-	}
-	c, err := parseChunk(head[before:n])
-	if err != nil || size < uint64(c.head) {
-		return n, false // next reports the error
-	}
-	size -= uint64(c.head)
-	frame := u.lanes.directTarget(c, size)
-	if frame == nil || size < uint64(len(c.body)) {
-		return n, false
-	}
-	got, err := frame.fill(r, c.body, int(size))
-	switch {
-	case err == nil:
-		u.recordError(u.lanes.commit(c, got))
-	case errors.Is(err, io.EOF):
-		u.recordError(truncatedError(size+uint64(c.head), c.head+got))
-	default:
-		return 0, false
-	}
-	for n, err = 0, nil; n == 0 && err == nil; {
-		n, err = r.Read(head)
-	}
-	if n == 0 && errors.Is(err, io.EOF) {
-		u.reportError()
-		return 0, true
-	}
-	return n, false
 }

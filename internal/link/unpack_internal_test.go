@@ -56,11 +56,7 @@ func newTestUnpacker(limit int64) *testUnpacker {
 
 // read handles a message as a link does.
 func (u *testUnpacker) read(r io.Reader) {
-	rest, ended := u.stream(r, u.buf.start(maxChunkHeader))
-	if ended {
-		return
-	}
-	data, err := u.buf.fill(r, rest)
+	data, err := u.buf.fill(r)
 	if err == nil {
 		m, _ := readLarge(data, r, unlimited, unmetered{})
 		data = m.data

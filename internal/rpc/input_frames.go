@@ -42,7 +42,7 @@ func (p *Peer) onInput(head wire.FrameHeader, body []byte, owned bool) {
 		}
 		return
 	}
-	body, segment := retain(body, owned)
+	body, segment := retain(p.Link, body, owned)
 	if item, err := wire.DecodeInputItem(body, p.codecs); err != nil {
 		r.Fail(frameError(err))
 	} else {

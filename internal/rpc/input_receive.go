@@ -8,6 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/flow"
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
@@ -150,16 +151,20 @@ func (r *InputReceiver) pull(ctx context.Context, credit int64) {
 	r.cfg.Pull(ctx, credit)
 }
 
-// AddMessage queues the message of an item, for [InputConfig.Decode]. message may be retained only if owned.
-func (r *InputReceiver) AddMessage(message []byte, owned bool) {
-	message, segment := retain(message, owned)
+// AddMessage queues the message of an item, which l is delivering, for [InputConfig.Decode].
+func (r *InputReceiver) AddMessage(l *link.Link, message []byte) {
+	message, segment := retain(l, message, len(message) > link.LargeMessage)
 	r.add(chunk.Item{Value: codec.Raw(codec.JSON{}, message), Segment: segment})
 }
 
-// retain returns data in memory that the read loop does not reuse, and its segment if that memory is pooled.
-func retain(data []byte, owned bool) (_, segment []byte) {
+// retain returns the end of the message that l is delivering, in memory that the read loop does not reuse. segment is
+// the buffer that holds the result, if that buffer is pooled.
+func retain(l *link.Link, data []byte, owned bool) (_, segment []byte) {
 	if owned {
 		return data, nil
+	}
+	if buffer := l.TakeBuffer(data); buffer != nil {
+		return data, buffer
 	}
 	return chunk.Join(nil, data)
 }

@@ -61,7 +61,7 @@ func (s *session) handleInput(kind link.Kind, head wire.Envelope, data []byte) {
 		return
 	}
 	if head.Role == wire.RoleInput {
-		input.AddMessage(data, len(data) > link.LargeMessage)
+		input.AddMessage(s.link, data)
 		return
 	}
 	end, err := wire.DecodeInputEnd(data)
