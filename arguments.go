@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/put"
@@ -151,12 +152,30 @@ type argumentEncoder struct {
 	elements map[string]Ref // the references that come from Each, by pointer
 }
 
-func newArgumentEncoder(r *Request, c codec.Codec) argumentEncoder {
+// argumentBufferSize is the size of the buffers that small encoded arguments share.
+const argumentBufferSize = 256
+
+// A graphBuffer has the memory that the encoding of a short graph needs.
+type graphBuffer struct {
+	request   wire.Request
+	commands  [plan.ShortGraph]wire.Command
+	values    [2 * plan.ShortGraph]Value
+	refs      [2 * plan.ShortGraph]wire.Ref
+	arguments [argumentBufferSize]byte
+}
+
+func newArgumentEncoder(r *Request, c codec.Codec, buffer *graphBuffer) argumentEncoder {
 	args := 0
 	for _, cmd := range r.commands {
 		args += len(cmd.args)
 	}
-	return argumentEncoder{codec: c, names: r.names(), values: make([]Value, args), refs: make(wire.Refs, 0, args)}
+	return argumentEncoder{
+		codec:  c,
+		names:  r.names(),
+		values: bulk.MakeIn(buffer.values[:], args),
+		refs:   bulk.MakeIn(buffer.refs[:], args)[:0],
+		buf:    buffer.arguments[:0],
+	}
 }
 
 // encode encodes the argument at the JSON pointer place. With a custom codec, an argument
@@ -207,9 +226,9 @@ func (e *argumentEncoder) owns(c *Command) bool { return c != nil && c.request =
 
 // encodeInBuffer encodes an argument, in the shared buffer if it is small.
 func (e *argumentEncoder) encodeInBuffer(arg any) (Value, error) {
-	const minFree, bufferSize = 16, 256
+	const minFree = 16
 	if cap(e.buf) < minFree {
-		e.buf = make([]byte, 0, bufferSize)
+		e.buf = make([]byte, 0, argumentBufferSize)
 	}
 	buf, v, err := gofunc.AppendPart(e.buf, e.codec, arg)
 	e.buf = buf[len(buf):]

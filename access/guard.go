@@ -88,6 +88,23 @@ func (g *guard) Allows(caller, function string, locs []string) bool {
 	return g.file.source.Latest(g.log).decide(caller, function, locs).allowed
 }
 
+// Preauthorize implements [hook.AccessRules].
+func (g *guard) Preauthorize(caller, function string, locs []string) (hook.Permit, bool) {
+	p := g.file.source.Latest(g.log)
+	audited := p.audit.first(function) != "" // the log must not list a call that is never made
+	if audited || !p.decide(caller, function, locs).allowed {
+		return nil, false
+	}
+	c := p.byName[caller]
+	if c.Rate == 0 {
+		return nil, true
+	}
+	if l := g.limiterOf(c); l.reserve() {
+		return l, true
+	}
+	return nil, false
+}
+
 // failWith returns an authorizer that rejects a call without a record in the audit log.
 func failWith(err error) mpreg.Authorizer {
 	return func(context.Context, *mpreg.Invocation) error { return err }
@@ -127,10 +144,10 @@ func (g *guard) AuthorizeDrain(ctx context.Context, inv *mpreg.Invocation) error
 }
 
 // withinRate counts a call and reports whether it is within the caller's rate limit.
-func (g *guard) withinRate(c *caller) bool {
-	if c.Rate == 0 {
-		return true
-	}
+func (g *guard) withinRate(c *caller) bool { return c.Rate == 0 || g.limiterOf(c).allow() }
+
+// limiterOf returns the limiter of a caller that has a rate limit.
+func (g *guard) limiterOf(c *caller) *limiter {
 	burst := cmp.Or(c.Burst, max(int(c.Rate), 1))
 	stored, _ := g.rates.Load(c.Name)
 	r, _ := stored.(*limiter)
@@ -140,5 +157,5 @@ func (g *guard) withinRate(c *caller) bool {
 		stored, _ = g.rates.LoadOrStore(c.Name, fresh) // concurrent first calls share one limiter
 		r, _ = stored.(*limiter)
 	}
-	return r.allow()
+	return r
 }

@@ -61,3 +61,22 @@ func TestLimiterIsExactUnderContention(t *testing.T) {
 		}
 	})
 }
+
+func TestReservations(t *testing.T) {
+	count := func(try func() bool) (n int) {
+		for try() {
+			n++
+		}
+		return n
+	}
+	l := newLimiter(1e-9, 100)
+	if reserved, allowed := count(l.reserve), count(l.allow); reserved != 10 || allowed != 90 {
+		t.Fatalf("%d reservations and %d calls fit into a burst of 100, want 10 and 90", reserved, allowed)
+	}
+	for i := range 10 {
+		l.Settle(i < 3)
+	}
+	if reserved, allowed := count(l.reserve), count(l.allow); reserved != 0 || allowed != 7 {
+		t.Errorf("after 3 of 10 reservations were used, %d reservations and %d calls fit, want 0 and 7", reserved, allowed)
+	}
+}

@@ -25,11 +25,23 @@ type AccessRules interface {
 	// Allows reports whether a caller may still call a registration with the given locs. It counts and logs nothing.
 	Allows(caller, function string, locs []string) bool
 
+	// Preauthorize allows a call of a registration with the given locs shortly before its arguments exist. It reports false,
+	// and counts and logs nothing, if the call has to go through Decide: the file may reject it, or must log it.
+	//
+	// The permit is nil if the caller has no rate limit.
+	Preauthorize(caller, function string, locs []string) (permit Permit, ok bool)
+
 	// Stale reports whether the current contents of the file are not fully in effect.
 	Stale() bool
 
 	// Audit returns the log of the file's decisions.
 	Audit() AuditLog
+}
+
+// A Permit reserves one call in a rate limit.
+type Permit interface {
+	// Settle ends the reservation, and counts the call if it was used. It must be called exactly once.
+	Settle(used bool)
 }
 
 // An EntryCall is what an [AccessFile] decides on. Its fields are as in an [Invocation].

@@ -46,6 +46,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -158,26 +159,41 @@ func (b *Binding) Whole() bool { return b.Span == codec.Span{} }
 //
 // The Plan retains cmds, which must not be modified afterwards.
 func New(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
-	return new(Plan).Init(cmds, mode, wanted)
+	return new(Plan).Init(cmds, mode, wanted, nil)
 }
 
-// Init is like [New] but uses p, which must be zero, so that planning a single command does not allocate.
-func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string) (*Plan, error) {
+// ShortGraph is the number of commands for which the memory of a request has space. A longer graph allocates its
+// lists, which matters less, because its commands share that cost.
+const ShortGraph = 4
+
+// Arrays back the slices of the plan of a short graph.
+type Arrays struct {
+	steps    [ShortGraph]Step
+	bindings [ShortGraph]Binding
+	indexes  [7 * ShortGraph]int
+}
+
+// Init is like [New] but uses p and arrays, which must be zero, so that planning a single command or a short graph does
+// not allocate. arrays may be nil.
+func (p *Plan) Init(cmds []wire.Command, mode Mode, wanted []string, arrays *Arrays) (*Plan, error) {
 	if len(cmds) == 0 {
 		return nil, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedMaybe, "request has no commands")
 	}
 	if p.initSingle(cmds, mode, wanted) {
 		return p, nil
 	}
+	if arrays == nil {
+		arrays = new(Arrays)
+	}
 	refs := 0
 	for i := range cmds {
 		refs += len(cmds[i].Refs)
 	}
 	refs = min(refs, maxReferences)
-	// One allocation backs all lists of indexes, unless references are by name.
-	block := indexBlock(make([]int, 5*len(cmds)+2*refs))
+	// One block backs all lists of indexes, unless references are by name.
+	block := indexBlock(bulk.MakeIn(arrays.indexes[:], 5*len(cmds)+2*refs))
 	c := collector{
-		cmds: cmds, steps: make([]Step, len(cmds)), bindings: make([]Binding, 0, refs),
+		cmds: cmds, steps: bulk.MakeIn(arrays.steps[:], len(cmds)), bindings: bulk.MakeIn(arrays.bindings[:], refs)[:0],
 		usedBy: block.take(len(cmds)), inputs: block.take(refs)[:0],
 	}
 	if err := c.names.init(cmds, mode); err != nil {

@@ -87,6 +87,9 @@ func validTraceparent(s string) bool {
 		strings.Trim(s[3:35], "0") != "" && strings.Trim(s[36:52], "0") != ""
 }
 
+// IsSampled reports whether a valid traceparent has the sampled flag, which is the lowest bit of its flags.
+func IsSampled(traceparent string) bool { return strings.IndexByte("13579bdf", traceparent[54]) >= 0 }
+
 // isHex reports whether s has only lower-case hex digits.
 func isHex(s string) bool {
 	for _, c := range []byte(s) {

@@ -143,6 +143,9 @@ func drawExecOptions(t *rapid.T, r *wire.Request) {
 		r.LeaseTTL = time.Duration(rapid.Int64Range(0, 1e15).Draw(t, "for")) * time.Microsecond
 	}
 	r.MayHaveRun, r.Chain = rapid.Bool().Draw(t, "again"), rapid.Bool().Draw(t, "chain")
+	if r.Chain && rapid.Bool().Draw(t, "follower_locs") {
+		r.FollowerLocs = []wire.Authorization{{Locs: []string{}}, {Locs: []string{"eu", "gpu"}, Requested: []string{"eu"}}}
+	}
 	if c := &r.Commands[0]; r.IsCall() && len(c.Locs) > 0 {
 		c.Sharded = rapid.Bool().Draw(t, "sharded")
 	}

@@ -30,6 +30,21 @@ func accessDenied(c *cell) {
 	c.wantRuns(p, 0)
 }
 
+func deniedInChain(c *cell) {
+	allowed, never := c.newProbe(), c.newProbe()
+	got := c.do(graph(
+		step("first", "record", allowed.key, nil),
+		step("second", "record", allowed.key, ref{"first"}),
+		step("culprit", "forbidden", never.key, ref{"second"}),
+		step("last", "record", never.key, ref{"culprit"}),
+	))
+	c.wantError(got, mpreg.PermissionDenied, no)
+	c.wantDetails(got, details{"command": "culprit", "partial": true})
+	c.awaitIdle()
+	c.wantRuns(allowed, 2)
+	c.wantRuns(never, 0)
+}
+
 func fileAndEntryAuthorizer(c *cell) {
 	c.ownCluster(mpreg.Config{StrictSecurity: true}, mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
 		if strings.HasSuffix(strings.ToLower(inv.Function), "record") { // a gRPC method has a prefix

@@ -147,6 +147,7 @@ var scenarios = []scenario{
 
 	{"access/identity", callerIdentity, "The function and its nested calls see the caller's identity."},
 	{"access/denied", accessDenied, "A function outside the access file is not executed."},
+	{"access/chain", deniedInChain, "The commands before a forbidden one in a chain run, and no others."},
 	{"access/authorizer", fileAndEntryAuthorizer, "An access file and an entry authorizer both apply, with strict security."},
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},

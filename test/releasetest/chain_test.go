@@ -1,9 +1,15 @@
 package releasetest_test
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
@@ -30,6 +36,32 @@ func TestChains(t *testing.T) {
 				t.Errorf("%s: got %v", function, err)
 			}
 			testkit.Must(t, client.Close())
+		}
+		released.leave()
+	})
+}
+
+// TestChainWithAccessFile checks that a coordinator sends separate commands to a released node, which could not check
+// the registrations of a chain.
+func TestChainWithAccessFile(t *testing.T) {
+	eachRelease(t, func(t *testing.T, old, _ *version) {
+		const token = "s3cret"
+		name := filepath.Join(t.TempDir(), "access.toml")
+		rules := fmt.Appendf(nil, "caller = [{name = 'nodes', token = 'sha256:%x', node = true}, {name = 'app', token = 'sha256:%x', call = ['add']}]",
+			sha256.Sum256([]byte(token)), sha256.Sum256([]byte("app")))
+		testkit.Must(t, os.WriteFile(name, rules, 0o600))
+		file, err := access.Open(name)
+		testkit.Must(t, err)
+		released := serve(t, old, "old-1", settings{token: token})
+		options := append(file.Options(slog.New(slog.DiscardHandler)), mpreg.WithToken(token))
+		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}}, options...)
+		client := nodetest.Connect(t, s.URL(), mpreg.WithToken("app"), mpreg.WithoutDiscovery(), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+		r := mpreg.NewRequest()
+		last := r.Add("add", r.Add("add", r.Add("add", 1, 2), 3), 4)
+		response, err := client.Do(t.Context(), r)
+		testkit.Must(t, err)
+		if sum, err := mpreg.Get[int](response, last); err != nil || sum != 10 {
+			t.Errorf("got %d, %v, want 10", sum, err)
 		}
 		released.leave()
 	})

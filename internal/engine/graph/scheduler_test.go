@@ -55,7 +55,8 @@ func newHost(t *testing.T, env *enginetest.Env, r *wire.Request) *host {
 	shared := dispatch.Parts{Offers: env.Offers, Cluster: env.Cluster, Leases: leases, Picker: picker, Runner: runner, Retries: new(route.Budgets)}
 	parts.Dispatch.Init(&dispatch.Dispatcher{Parts: shared}, j, parts.Report, false, false)
 	parts.Dispatch.Begin(t.Context(), job.Carrier{}, dispatch.Hints{})
-	h.Scheduler = New(&Shared{Offers: env.Offers, Leases: leases, Runner: runner, Picker: picker}, parts)
+	h.Scheduler = new(Scheduler)
+	h.Init(&Shared{Offers: env.Offers, Leases: leases, Runner: runner, Picker: picker}, parts)
 	return h
 }
 
