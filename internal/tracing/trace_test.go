@@ -43,7 +43,7 @@ func TestStateIsInheritedWithinTrace(t *testing.T) {
 func TestExtractAndInject(t *testing.T) {
 	headers := map[string]string{"TraceParent": parent, "TraceState": "a=1", "other": "x"}
 	ctx, rest := tracing.Extract(t.Context(), headers)
-	r := &wire.Request{Headers: rest}
+	r := &wire.Request{EndToEnd: wire.EndToEnd{Headers: rest}}
 	tracing.FromContext(ctx).Inject(r)
 	if r.Traceparent != parent || !maps.Equal(r.Headers, map[string]string{"tracestate": "a=1", "other": "x"}) {
 		t.Errorf("injected %q, %v", r.Traceparent, r.Headers)

@@ -36,7 +36,7 @@ func TestFrameRequestKind(t *testing.T) {
 		"one command":           {wire.Request{Commands: []wire.Command{command}}, true},
 		"one, in explicit mode": {wire.Request{Commands: []wire.Command{command}, Refs: wire.RefsExplicit}, true},
 		"with all tags": {wire.Request{
-			Commands: []wire.Command{command}, U: "x", Traceparent: "t", Headers: map[string]string{"a": "b"},
+			Commands: []wire.Command{command}, U: "x", Traceparent: "t", EndToEnd: wire.EndToEnd{Headers: map[string]string{"a": "b"}},
 			ClusterID: "c", Node: "n", Accept: "cbor", Caller: &wire.Caller{Name: "ada"}, TimeoutMS: 1, Hops: 1,
 			Stream: true, Window: 7, WindowBytes: 8, Events: true, WaitForRoute: true, Hedge: true, HedgeMS: 9, LeaseThreshold: 10, LeaseTTL: 11000, MayHaveRun: true,
 		}, true},
@@ -130,7 +130,7 @@ func TestFrameRequestLimits(t *testing.T) {
 			"kwargs_characters", wire.MaxName,
 		},
 		"header": {
-			wire.Request{Commands: []wire.Command{command}, Headers: map[string]string{"h": strings.Repeat("x", 8193)}},
+			wire.Request{Commands: []wire.Command{command}, EndToEnd: wire.EndToEnd{Headers: map[string]string{"h": strings.Repeat("x", 8193)}}},
 			"headers_characters", 8192,
 		},
 	} {
@@ -183,7 +183,7 @@ func TestFrameRequestUnsendable(t *testing.T) {
 // Invalid UTF-8 is replaced, as in JSON.
 func TestFrameText(t *testing.T) {
 	r := &wire.Request{
-		Headers:  map[string]string{"a\xff": "\xfe"},
+		EndToEnd: wire.EndToEnd{Headers: map[string]string{"a\xff": "\xfe"}},
 		Commands: []wire.Command{{Name: "n\xff", Function: "f", Kwargs: map[string]codec.Value{"k\xff": {}}}},
 	}
 	_, got, err := throughFrame(t, 1, r)
@@ -191,7 +191,7 @@ func TestFrameText(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := &wire.Request{
-		U: "1", Refs: wire.RefsExplicit, Headers: map[string]string{"a\uFFFD": "\uFFFD"},
+		U: "1", Refs: wire.RefsExplicit, EndToEnd: wire.EndToEnd{Headers: map[string]string{"a\uFFFD": "\uFFFD"}},
 		Commands: []wire.Command{{Name: "n\uFFFD", Function: "f", Kwargs: map[string]codec.Value{"k\uFFFD": {}}}},
 	}
 	if diff := cmp.Diff(want, got, equal); diff != "" {

@@ -97,7 +97,7 @@ func TestFrameAllocations(t *testing.T) {
 func TestFrameMemory(t *testing.T) {
 	var f wire.Frame
 	if err := f.Request(1, &wire.Request{
-		Headers:  map[string]string{"key": "value"},
+		EndToEnd: wire.EndToEnd{Headers: map[string]string{"key": "value"}},
 		Commands: []wire.Command{{Name: "f", Function: "f", Locs: []string{"gpu"}, Args: []codec.Value{raw(`"abc"`)}}},
 	}); err != nil {
 		t.Fatal(err)

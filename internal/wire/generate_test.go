@@ -114,7 +114,7 @@ var requests = rapid.Custom(func(t *rapid.T) *wire.Request {
 		Return:             rapid.SliceOfN(names, 0, 3).Draw(t, "return"),
 		TimeoutMS:          rapid.OneOf(rapid.Just(0.0), rapid.Float64Min(0)).Draw(t, "timeout_ms"),
 		Traceparent:        option.Draw(t, "traceparent"),
-		Headers:            rapid.MapOfN(names, rapid.String(), 0, 3).Draw(t, "headers"),
+		EndToEnd:           wire.EndToEnd{Headers: rapid.MapOfN(names, rapid.String(), 0, 3).Draw(t, "headers")},
 		ClusterID:          option.Draw(t, "cluster_id"),
 		Node:               option.Draw(t, "node"),
 		ReturnIntermediate: rapid.Bool().Draw(t, "intermediate"),

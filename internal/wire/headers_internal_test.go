@@ -19,7 +19,7 @@ func TestHeadersOfConsecutiveRequests(t *testing.T) {
 		headers := rapid.MapOfN(rapid.SampledFrom([]string{"a", "b", "c"}), rapid.SampledFrom([]string{"", "1", "2"}), 0, 3)
 		for range rapid.IntRange(2, 8).Draw(t, "requests") {
 			want := Headers(headers.Draw(t, "headers"))
-			request := &Request{U: "u", Headers: want, Commands: []Command{{Name: "f", Function: "f"}}}
+			request := &Request{U: "u", EndToEnd: EndToEnd{Headers: want}, Commands: []Command{{Name: "f", Function: "f"}}}
 			var read *Request
 			if rapid.Bool().Draw(t, "json") {
 				message, err := AppendRequest(nil, request)

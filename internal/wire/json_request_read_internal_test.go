@@ -53,7 +53,7 @@ func FuzzReusedBuffer(f *testing.F) {
 func TestTryDecodeJSON(t *testing.T) {
 	request, err := AppendRequest(nil, &Request{
 		U: "1", Refs: RefsExplicit, Return: []string{"a"}, TimeoutMS: 3, Traceparent: "t", Node: "n",
-		Headers: Headers{"k": "v"}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
+		EndToEnd: EndToEnd{Headers: Headers{"k": "v"}}, Stream: true, Window: 3, Events: true, WaitForRoute: true,
 		Commands: []Command{{
 			Name: "a", Function: "f", Args: []codec.Value{codec.Raw(codec.JSON{}, []byte("1"))},
 			Kwargs: map[string]codec.Value{"k": {}}, Locs: []string{"x"}, Refs: Refs{{Pointer: "/args/0", Command: "b"}},

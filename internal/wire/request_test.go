@@ -50,7 +50,7 @@ func TestRequestVectors(t *testing.T) {
 		in := load[request](t, data)
 		out := &wire.Request{
 			U: in.U, Refs: in.Refs, Return: in.Return, TimeoutMS: in.TimeoutMS, Traceparent: in.Traceparent,
-			Headers: in.Headers, ClusterID: in.ClusterID, Node: in.Node,
+			EndToEnd: wire.EndToEnd{Headers: in.Headers}, ClusterID: in.ClusterID, Node: in.Node,
 			ReturnIntermediate: in.Intermediate, IncludeSummary: in.Summary,
 			Stream: in.Stream, Window: in.Window, WindowBytes: in.WindowBytes, Events: in.Events,
 			WaitForRoute: in.WaitForRoute, Hedge: in.Hedge, HedgeMS: in.HedgeMS, OnBehalfOf: in.OnBehalfOf,

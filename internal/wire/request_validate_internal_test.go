@@ -12,7 +12,7 @@ import (
 
 func typicalRequest() *Request {
 	return &Request{
-		U: "1", Refs: RefsExplicit, Return: []string{"c"}, TimeoutMS: 5, Headers: Headers{"h": ""},
+		U: "1", Refs: RefsExplicit, Return: []string{"c"}, TimeoutMS: 5, EndToEnd: EndToEnd{Headers: Headers{"h": ""}},
 		Commands: []Command{{
 			Name: "c", Function: "f", Locs: []string{"gpu"}, Refs: Refs{{Pointer: "/args/0"}}, Options: &CommandOptions{},
 		}},

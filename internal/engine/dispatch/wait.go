@@ -39,10 +39,10 @@ func (t *Task) outOfTargets(err error, mayRetry bool) step {
 	picker, q := t.request.dispatcher.Picker, &t.call.query
 	err = picker.ExplainRestart(q, err)
 	outlook := balancer.Outlook{Requested: t.request.job.Request.WaitForRoute && !t.ranBefore() && verdict.Of(err).IsUnserved()}
-	outlook.Owner = q.Owned() && (t.history.unserved || verdict.Of(err).IsUnserved())
+	outlook.Owner = q.Owned() && (t.history.targetGone() || verdict.Of(err).IsUnserved())
 	if mayRetry && rpcerr.IsRestarting(err) && !t.spec.Optional {
 		outlook.Exited = picker.RestartingSince(q)
-		if outlook.Exited.IsZero() && t.history.mayRetry { // a response has overtaken the catalog of its node
+		if outlook.Exited.IsZero() && t.history.wantsAttempt() { // a response has overtaken the catalog of its node
 			outlook.Exited = time.Now()
 		}
 	}

@@ -22,10 +22,10 @@ func NestingOf(ctx context.Context) *wire.Nesting {
 
 // Lineage implements [registry.CallScope].
 func (s *Scope) Lineage() registry.Lineage {
-	if s.nesting == nil {
+	if s.endToEnd.Nesting == nil {
 		return registry.Lineage{Tree: s.tree.Load()}
 	}
-	return registry.Lineage{Tree: s.nesting.Tree, Depth: s.nesting.Depth()}
+	return registry.Lineage{Tree: s.endToEnd.Nesting.Tree, Depth: s.endToEnd.Nesting.Depth()}
 }
 
 // innerNesting returns the nesting of a request that the call makes. Work that a function leaves behind starts anew,
@@ -34,8 +34,8 @@ func (s *Scope) innerNesting() *wire.Nesting {
 	if s.returned.Load() {
 		return nil
 	}
-	inner := s.nesting.Enter(s.function)
-	if s.nesting == nil {
+	inner := s.endToEnd.Nesting.Enter(s.function)
+	if s.endToEnd.Nesting == nil {
 		inner.Tree = s.startTree()
 	} else {
 		s.joinTree(inner)
@@ -68,8 +68,8 @@ func (s *Scope) joinTree(inner *wire.Nesting) {
 
 // leaveTree undoes joinTree, if the call has joined.
 func (s *Scope) leaveTree() {
-	if s.nesting != nil && s.tree.Swap(0) != 0 {
-		s.runner.trees.remove(s.nesting.Tree, s.weight())
+	if s.endToEnd.Nesting != nil && s.tree.Swap(0) != 0 {
+		s.runner.trees.remove(s.endToEnd.Nesting.Tree, s.weight())
 	}
 }
 
