@@ -50,8 +50,8 @@ linters:
 
   settings:
     depguard:
-      # test/layouttest checks the order of all internal packages. A pattern ending in $ is one
-      # package, otherwise a prefix. Each list is checked by itself; a file can be in several.
+      # The layers of the library are in docs/ARCHITECTURE.md, and test/layouttest checks them. A pattern
+      # ending in $ is one package, otherwise a prefix. Each list is checked by itself; a file can be in several.
       rules:
         core:
           list-mode: lax
@@ -86,69 +86,10 @@ linters:
           deny:
             - pkg: log$
               desc: "use log/slog, through the logger that was injected"
-        codec:
-          list-mode: lax
-          files: ["${config-path}/codec/*.go"]
-          allow:
-            - github.com/mpreg/mpreg/codec
-            - github.com/mpreg/mpreg/internal/bulk
-            - github.com/mpreg/mpreg/internal/cborhead
-            - github.com/mpreg/mpreg/internal/hook/protohook
-            - github.com/mpreg/mpreg/internal/jsontext
-            - github.com/mpreg/mpreg/internal/marshaler
-            - github.com/mpreg/mpreg/internal/nearest
-            - github.com/mpreg/mpreg/internal/poison
-            - github.com/mpreg/mpreg/internal/typemap
-            - github.com/mpreg/mpreg/internal/wire/cborext
-            - github.com/mpreg/mpreg/internal/testkit/allocs
-          deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "codec is the lowest layer"
-        rpcerr:
-          list-mode: lax
-          files: ["${config-path}/internal/rpcerr/*.go"]
-          allow: [github.com/mpreg/mpreg/internal/rpcerr]
-          deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "any package may use the error type, so rpcerr imports none"
-        wire:
-          list-mode: lax
-          files: ["${config-path}/internal/wire/*.go"]
-          allow:
-            - github.com/mpreg/mpreg/codec
-            - github.com/mpreg/mpreg/internal/bulk
-            - github.com/mpreg/mpreg/internal/cborhead
-            - github.com/mpreg/mpreg/internal/jsontext
-            - github.com/mpreg/mpreg/internal/poison
-            - github.com/mpreg/mpreg/internal/rpcerr
-            - github.com/mpreg/mpreg/internal/wire
-            - github.com/mpreg/mpreg/internal/testkit/allocs
-          deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "wire may import rpcerr, codec and utilities only"
-        link:
-          list-mode: lax
-          files: ["${config-path}/internal/link/*.go"]
-          allow:
-            - github.com/mpreg/mpreg/codec
-            - github.com/mpreg/mpreg/internal/bulk
-            - github.com/mpreg/mpreg/internal/jsontext
-            - github.com/mpreg/mpreg/internal/poison
-            - github.com/mpreg/mpreg/internal/rpcerr
-            - github.com/mpreg/mpreg/internal/redact
-            - github.com/mpreg/mpreg/internal/wire
-            - github.com/mpreg/mpreg/internal/link
-            - github.com/mpreg/mpreg/internal/testkit/allocs
-          deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "link may import wire, rpcerr, codec and utilities only"
         dotenv:
           list-mode: lax
           files: ["${config-path}/internal/config/dotenv/*.go"]
-          allow: [github.com/mpreg/mpreg/internal/config/dotenv, github.com/mpreg/mpreg/internal/textfile]
           deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "dotenv reads text, and knows nothing of nodes"
             - pkg: os$
               desc: "dotenv does no I/O"
         pure:
@@ -158,17 +99,7 @@ linters:
             - "${config-path}/internal/gossip/*.go"
             - "${config-path}/internal/route/*.go"
             - "!$test"
-          allow:
-            - github.com/mpreg/mpreg/codec
-            - github.com/mpreg/mpreg/internal/cborhead
-            - github.com/mpreg/mpreg/internal/rpcerr
-            - github.com/mpreg/mpreg/internal/wire
-            - github.com/mpreg/mpreg/internal/plan
-            - github.com/mpreg/mpreg/internal/gossip
-            - github.com/mpreg/mpreg/internal/route
           deny:
-            - pkg: github.com/mpreg/mpreg
-              desc: "plan, gossip and route may import wire, rpcerr, codec and cborhead only"
             - pkg: net$
               desc: "plan, gossip and route do no I/O"
             - pkg: net/http

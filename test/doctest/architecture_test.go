@@ -16,7 +16,9 @@ func TestPackageList(t *testing.T) {
 	text := read(t, "docs/ARCHITECTURE.md").section(t, "Packages").text
 	var listed []string
 	for _, match := range regexp.MustCompile("(?m)^\\| `([a-z/]+)` \\|").FindAllStringSubmatch(text, -1) {
-		listed = append(listed, match[1]+"/")
+		if nested := strings.Count(match[1], "/") > 1; !nested { // test/layouttest checks the nested packages
+			listed = append(listed, match[1]+"/")
+		}
 	}
 	slices.Sort(listed)
 	if diff := cmp.Diff(directories(t), listed); diff != "" {

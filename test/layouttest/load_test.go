@@ -25,8 +25,9 @@ const module = "github.com/mpreg/mpreg"
 
 // pkg is a type-checked package of the library.
 type pkg struct {
-	ImportPath, Dir, Export string
-	GoFiles, Deps           []string
+	ImportPath, Dir, Export            string
+	GoFiles, Deps                      []string
+	Imports, TestImports, XTestImports []string
 
 	syntax []*ast.File
 	types  *types.Package
@@ -71,7 +72,7 @@ func shortName(path string) string {
 }
 
 var load = sync.OnceValues(func() (map[string]*pkg, error) {
-	list := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,Deps", module)
+	list := exec.Command("go", "list", "-deps", "-export", "-json=ImportPath,Dir,Export,GoFiles,Deps,Imports,TestImports,XTestImports", module)
 	list.Stderr = os.Stderr
 	out, err := list.Output()
 	if err != nil {
