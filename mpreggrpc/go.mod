@@ -3,7 +3,7 @@ module github.com/mpreg/mpreg/mpreggrpc
 go 1.26.0
 
 require (
-	github.com/mpreg/mpreg v0.0.0-20261231081459-955b51774a99
+	github.com/mpreg/mpreg v0.0.0-20261231210502-797db07b18a8
 	go.uber.org/goleak v1.3.0
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20251029180050-ab9386a59fda
 	google.golang.org/grpc v1.78.0
