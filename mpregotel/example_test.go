@@ -48,13 +48,27 @@ func Example() {
 
 // Sampled records only a fraction of the traces, which is enough for most programs.
 func ExampleSampled() {
-	provider := sdktrace.NewTracerProvider()
+	exporter := tracetest.NewInMemoryExporter()
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter))
 
 	tracer := mpreg.WithTracer(mpregotel.Sampled(provider, 0.01)) // 1 trace in 100
 
-	client := mpreg.NewClient("ws://127.0.0.1:6747", tracer)
-	check(client.Close())
-	// Output:
+	node, err := mpreg.NewServer(mpreg.Config{}, tracer, mpreg.WithLogger(slog.New(slog.DiscardHandler)))
+	check(err)
+	ctx, stop := context.WithCancel(context.Background())
+	served := make(chan error, 1)
+	go func() { served <- node.Serve(ctx) }()
+	check(node.Ready(ctx))
+	for range 5000 {
+		_, err := node.Client().Call(ctx, "echo", 1)
+		check(err)
+	}
+	stop()
+	check(<-served)
+
+	traces := len(exporter.GetSpans())
+	fmt.Println("about 50 of 5,000 calls were traced:", 10 < traces && traces < 110)
+	// Output: about 50 of 5,000 calls were traced: true
 }
 
 func check(err error) {

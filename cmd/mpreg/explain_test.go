@@ -4,10 +4,15 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
 func TestRunExplain(t *testing.T) {
@@ -81,11 +86,32 @@ func TestRunTimeline(t *testing.T) {
 	}
 }
 
-// TestCallWithKeyAndPrefer: a call may have a key and a preferred loc.
 func TestCallWithKeyAndPrefer(t *testing.T) {
-	url := startNode(t, functions)
-	got := execute(t.Context(), "", "call", "where", "--url", url, "--prefer", "gpu", "--key", "k")
-	if got.status != exitOK || got.err != "" {
-		t.Errorf("%+v", got)
+	first := nodetest.Serve(t, mpreg.Config{Name: "cpu"})
+	second := nodetest.Serve(t, mpreg.Config{Name: "gpu", Peers: []string{first.URL()}})
+	for _, s := range []*mpreg.Server{first, second} {
+		s.MustRegister("where", s.Name, s.Name())
+	}
+	testkit.Eventually(t, "the first node knows both providers", func() bool {
+		owners, _ := first.Owners(t.Context(), "where", "k", 2)
+		return len(owners) == 2
+	})
+	wantNode := func(want string, flags ...string) {
+		t.Helper()
+		got := execute(t.Context(), "", append([]string{"call", "where", "--url", first.URL()}, flags...)...)
+		if got.status != exitOK || !strings.Contains(got.out, want) {
+			t.Errorf("mpreg call %v = %+v, want the result %q", flags, got, want)
+		}
+	}
+	keyOf := map[string]string{} // by its owner
+	for i := range 32 {
+		owners, err := first.Owners(t.Context(), "where", strconv.Itoa(i), 1)
+		testkit.Must(t, err)
+		keyOf[owners[0].Name] = strconv.Itoa(i)
+	}
+	for node, other := range map[string]string{"cpu": "gpu", "gpu": "cpu"} {
+		wantNode(node, "--key", keyOf[node])
+		wantNode(node, "--prefer", node)
+		wantNode(node, "--key", keyOf[node], "--prefer", other) // all callers must agree on the owner of a key
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"weak"
 
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestHostQuotaLastsWhileInUse(t *testing.T) {
@@ -31,9 +32,15 @@ func TestHostQuotaLastsWhileInUse(t *testing.T) {
 
 func TestUnusedHostQuotaIsForgotten(t *testing.T) {
 	h := newTestHandler()
-	h.quotas.get("a", h.admission)
-	for known := true; known; _, known = h.quotas.hosts.Load("a") {
+	used := h.quotas.get("used", h.admission)
+	h.quotas.get("unused", h.admission)
+	testkit.Eventually(t, "the unused quota is forgotten", func() bool {
 		runtime.GC()
+		_, known := h.quotas.hosts.Load("unused")
+		return !known
+	})
+	if got := h.quotas.get("used", h.admission); got != used {
+		t.Errorf("a host whose quota is in use got the quota %p, want %p", got, used)
 	}
 }
 
