@@ -5,33 +5,41 @@ import (
 	"time"
 )
 
-// An account holds the reservations of one client for one function. Each counts with the current size of the
-// forecast. An account is guarded by resultBudget.mu, and every change must be followed by settle.
+// An account holds the reservations of one client for one function, and decides when another call may have one. A
+// reservation has no size of its own: each counts as the size that the account's forecast currently predicts.
 //
-// Calls join the current round until one of them has ended, and the next round afterwards. A round ends with its
-// last call, or when it times out; its remaining calls then no longer count.
+// The account groups concurrent calls into rounds, and revises the forecast when a round ends. Calls join the current
+// round until one of its calls has ended, and join the next round afterwards. For example, A and B start, A ends, and C
+// starts. Then A and B form one round, which ends with B, and C belongs to the next. A round can also time out, and its
+// remaining calls then no longer count against the budget.
+//
+// An account is guarded by resultBudget.mu, and every change must be followed by reconcile.
 type account struct {
 	controller *Controller
 	quota      *Quota
 	key        functionKey
 	forecast   forecast
-	charged    int64 // to the quota
+	charged    int64 // the bytes that this account has added to quota.results
 
-	waiting list.List     // FIFO of *Reservation
-	queued  *list.Element // in resultBudget.waiting; nil unless a call waits
+	waiting list.List     // the *Reservations that wait for budget, oldest first
+	queued  *list.Element // the account's element in resultBudget.waiting; nil unless a call waits
 
 	round         uint64 // the number of the current round
 	current, next round
-	closed        bool        // a call of the current round has ended
-	since         time.Time   // when the current round began, or its latest call started
-	relieved      time.Time   // when a timeout last ended a round while calls were waiting
-	timer         *time.Timer // for the timeout; may be nil
+	closed        bool // a call of the current round has ended, so new calls join the next round
+
+	// since is when the current round began, or its latest call started. The round's timeout runs from then.
+	since time.Time
+	// unblockedAt is when a timeout last ended a round while calls were waiting.
+	unblockedAt time.Time
+	// timer calls onTimeout. It is nil until first needed.
+	timer *time.Timer
 }
 
-// A round counts its calls that have not ended.
+// A round counts those calls of one group that have not ended; see account.
 type round struct {
-	granted int64
-	started int64 // those among them that have passed a concurrency limit; see Reservation.TryStart
+	granted int64 // calls that hold a reservation
+	started int64 // granted calls that have also passed a concurrency limit; see Reservation.TryStart
 }
 
 // maxIdleAccounts is the number of accounts beyond which a client's idle ones are forgotten.
@@ -47,15 +55,16 @@ func (c *Controller) accountOf(quota *Quota, key functionKey) *account {
 			quota.accounts = make(map[functionKey]*account)
 		}
 		quota.accounts[key] = a
-		quota.accountsLike(key).Add(1)
+		quota.accountsInBucket(key).Add(1)
 	}
-	a.borrow()
+	a.adoptNodeEstimate()
 	return a
 }
 
+// calls returns the number of reservations that count against the budget.
 func (a *account) calls() int64 { return a.current.granted + a.next.granted }
 
-// roundOf returns the round in which r counts, or nil.
+// roundOf returns the round in which r counts. It returns nil if r is waiting or released, or its round has timed out.
 func (a *account) roundOf(r *Reservation) *round {
 	switch {
 	case r.state < granted || r.round < a.round:
@@ -66,21 +75,26 @@ func (a *account) roundOf(r *Reservation) *round {
 	return &a.next
 }
 
-// borrow adopts the node's estimate if the client has no results of its own. During a round, it only replaces a guess.
-func (a *account) borrow() {
+// adoptNodeEstimate bases the forecast on the results of other clients, unless this client has results of its own. An
+// idle account always adopts the node's estimate. While calls are running, only a guess is replaced, and only by an
+// estimate of large results.
+func (a *account) adoptNodeEstimate() {
 	f := &a.forecast
 	if f.source == ownResults {
 		return
 	}
 	e, called := a.controller.results.sizes.get(a.key)
-	if called && a.calls() == 0 || f.source == guess && e.size > 0 {
+	knownAndIdle := called && a.calls() == 0
+	improvesGuess := f.source == guess && e.size > 0
+	if knownAndIdle || improvesGuess {
 		f.estimate = e
 		f.source = otherClients
 		a.since = time.Now()
 	}
 }
 
-// limit returns the client's budget.
+// limit returns the client's budget for results. A guess is seldom right, so it is held only to the node's larger
+// budget.
 func (a *account) limit() int64 {
 	if a.forecast.source == guess {
 		return a.controller.resultLimit(nodeResultDivisor)
@@ -88,29 +102,42 @@ func (a *account) limit() int64 {
 	return a.quota.maxResults
 }
 
-// clientHasBudget reports whether a call may start beside n others. Its own result need not fit, so that a large one
-// does not wait forever.
+// clientHasBudget reports whether the client's unread results and n running calls leave budget for another call. The
+// new call's own result need not fit, or a result larger than the budget would wait forever.
 func (a *account) clientHasBudget(n int64) bool {
 	return a.forecast.size == 0 || a.quota.unread.Load()+n*a.forecast.size < a.limit()
 }
 
-// hasBudget reports whether another call may have a reservation. Reservations can last for minutes, so an account
-// leaves room for the client's other functions, and for other clients.
+// hasBudget reports whether another call may have a reservation. Reservations can last for minutes, so an account must
+// leave capacity for the client's other functions, and for other clients.
 func (a *account) hasBudget() bool {
-	c := a.controller
-	reserved := a.calls() * a.forecast.size
-	others := a.quota.results - a.charged
-	switch {
-	case a.forecast.size == 0, a.quota.forGraphs && a.calls() == 0:
+	if a.forecast.size == 0 {
 		return true
-	case !a.clientHasBudget(a.calls()), others+2*reserved >= 2*a.limit():
+	}
+	if a.quota.forGraphs && a.calls() == 0 { // avoids a deadlock; see Controller.GraphQuota
+		return true
+	}
+	if !a.clientHasBudget(a.calls()) {
 		return false
 	}
-	used := c.results.bytes + cappedChange(others+reserved, reserved-a.charged, c.maxResultShare())
-	return used+min(reserved, c.resultLimit(nodeResultDivisor*spareDivisor)) < c.resultLimit(nodeResultDivisor)
+
+	// All of a client's functions share twice its budget. An account stops once it has reserved as much as remains
+	// free.
+	reserved := a.calls() * a.forecast.size
+	restOfClient := a.quota.results - a.charged
+	if restOfClient+2*reserved >= 2*a.limit() {
+		return false
+	}
+
+	// Likewise, an account leaves as much of the node's budget free as it has reserved, up to a fixed fraction. The
+	// node's total is corrected first, because the forecast may have changed since the account was last charged.
+	c := a.controller
+	nodeUsed := c.results.bytes + cappedChange(restOfClient+reserved, reserved-a.charged, c.maxResultShare())
+	headroom := min(reserved, c.resultLimit(nodeResultDivisor*headroomDivisor))
+	return nodeUsed+headroom < c.resultLimit(nodeResultDivisor)
 }
 
-// grant lets a call start.
+// grant lets the call of r start, and counts it in the round that is open to new calls.
 func (a *account) grant(r *Reservation) {
 	r.state = granted
 	r.since = time.Now()
@@ -129,7 +156,7 @@ func (a *account) grant(r *Reservation) {
 // grantNext grants the reservation that has waited longest, and reports whether there was budget for it.
 func (a *account) grantNext() bool {
 	before := a.forecast
-	a.borrow()
+	a.adoptNodeEstimate()
 	ok := a.hasBudget()
 	if ok {
 		r, _ := a.waiting.Remove(a.waiting.Front()).(*Reservation)
@@ -137,33 +164,35 @@ func (a *account) grantNext() bool {
 		close(r.granted)
 	}
 	if ok || a.forecast != before {
-		a.settle()
+		a.reconcile()
 	}
 	return ok
 }
 
-// release ends a call's wait, or undoes grant. It is idempotent.
+// release ends a call's wait, or undoes grant. The first call to leave the current round closes the round to new calls,
+// and the last call ends it. release is idempotent.
 func (a *account) release(r *Reservation) {
 	if r.state == waiting {
 		a.waiting.Remove(r.queued)
 	}
-	in := a.roundOf(r)
-	if in != nil {
-		in.granted--
+	callRound := a.roundOf(r)
+	if callRound != nil {
+		callRound.granted--
 		if r.state == started {
-			in.started--
+			callRound.started--
 		}
 	}
 	r.state = released
-	if in == &a.current {
+	if callRound == &a.current {
 		a.closed = true
-		if in.granted == 0 {
+		if callRound.granted == 0 {
 			a.endRound(false)
 		}
 	}
 }
 
-// endRound begins the next round. Calls that failed quickly, as rejected ones do, say nothing about results.
+// endRound revises the forecast and begins the next round. A short round with no result leaves the forecast unchanged:
+// calls that fail quickly, as rejected calls do, are no evidence about the size of results.
 func (a *account) endRound(timedOut bool) {
 	if timedOut || a.forecast.hasResult || time.Since(a.since) >= minRoundTimeout {
 		a.forecast.endRound(timedOut)
@@ -176,72 +205,84 @@ func (a *account) endRound(timedOut bool) {
 	a.since = time.Now()
 }
 
-// timed reports whether the current round can time out. A guess does so even if it lets no call start.
-func (a *account) timed() bool {
-	return a.current.granted > 0 || a.forecast.source == guess && a.waiting.Len() > 0
+// canTimeOut reports whether the current round needs a timeout, which is the case while it has calls. A guess also
+// times out if it has let no call start, so that it cannot block the waiting calls indefinitely.
+func (a *account) canTimeOut() bool {
+	blockedByGuess := a.forecast.source == guess && a.waiting.Len() > 0
+	return a.current.granted > 0 || blockedByGuess
 }
 
-// timeOut ends the current round if it is overdue.
-func (a *account) timeOut() {
+// onTimeout runs when the timer fires. If the current round is still overdue, onTimeout ends it, which frees its
+// budget.
+func (a *account) onTimeout() {
 	c := a.controller
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
-	a.borrow()
-	if a.timed() && time.Since(a.since) >= a.forecast.timeout() {
-		if a.forecast.source != ownResults && !a.forecast.hasResult { // other clients would wait in vain too
+	a.adoptNodeEstimate()
+	if a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout() {
+		if a.forecast.source != ownResults && !a.forecast.hasResult {
+			// The predicted results did not come. Lower the node's estimate, or other clients would wait in vain too.
 			e, _ := c.results.sizes.get(a.key)
 			e.size /= timeoutDecay
 			c.results.sizes.set(a.key, c.ifLarge(e))
 		}
 		if a.waiting.Len() > 0 {
-			a.relieved = time.Now()
+			a.unblockedAt = time.Now()
 		}
 		a.endRound(true)
 	}
-	a.settle()
+	a.reconcile()
 	c.grantWaiting()
 }
 
-// restore takes back the verdict of a timeout, because a call of its round had not even started.
+// restore raises the forecast back to e after a timeout has lowered it by mistake. The round was slow because a call
+// was still waiting for a concurrency limit, which is no evidence that results have become smaller.
 func (a *account) restore(e estimate) {
 	if e.size > a.forecast.size {
 		a.forecast.estimate = e
 		a.forecast.source = ownResults
 	}
-	a.settle()
+	a.reconcile()
 }
 
-// settle updates what follows from the account's state: its charge, its turn, its timer and whether it is kept.
-func (a *account) settle() {
-	b := &a.controller.results
+// reconcile brings everything that derives from the account's state up to date: the charge to the quota, the account's
+// place among the waiting accounts, and the timer. It also forgets an account that is no longer needed.
+func (a *account) reconcile() {
 	charge := a.calls() * a.forecast.size
 	a.controller.addResults(a.quota, charge-a.charged)
 	a.charged = charge
 
+	waitingAccounts := &a.controller.results.waiting
 	switch {
 	case a.waiting.Len() > 0 && a.queued == nil:
-		a.queued = b.waiting.PushBack(a)
+		a.queued = waitingAccounts.PushBack(a)
 	case a.waiting.Len() == 0 && a.queued != nil:
-		b.waiting.Remove(a.queued)
+		waitingAccounts.Remove(a.queued)
 		a.queued = nil
 	}
 
-	switch left := a.forecast.timeout() - time.Since(a.since); {
-	case a.timed() && a.timer == nil:
-		a.timer = time.AfterFunc(left, a.timeOut)
-	case a.timed():
-		a.timer.Reset(left)
+	timeLeft := a.forecast.timeout() - time.Since(a.since)
+	switch {
+	case a.canTimeOut() && a.timer == nil:
+		a.timer = time.AfterFunc(timeLeft, a.onTimeout)
+	case a.canTimeOut():
+		a.timer.Reset(timeLeft)
 	case a.timer != nil:
 		a.timer.Stop()
 	}
 
-	if a.calls() == 0 && a.queued == nil && !a.worthKeeping() && a.quota.accounts[a.key] == a {
+	idle := a.calls() == 0 && a.queued == nil
+	if !idle || a.worthKeeping() {
+		return
+	}
+	if a.quota.accounts[a.key] == a { // an expired reservation may refer to an account that is already forgotten
 		delete(a.quota.accounts, a.key)
-		a.quota.accountsLike(a.key).Add(-1)
+		a.quota.accountsInBucket(a.key).Add(-1)
 	}
 }
 
-// worthKeeping reports whether an idle account knows something that the node's estimate does not.
+// worthKeeping reports whether an idle account adds to the node's estimate: either this client's results are large, or
+// they are small although the node does not expect that.
 func (a *account) worthKeeping() bool {
 	if a.forecast.source != ownResults || len(a.quota.accounts) > maxIdleAccounts {
 		return false

@@ -2,29 +2,36 @@ package admission
 
 import "sync"
 
-// A cache keeps the slots and bytes that requests on one stripe have released, for the next requests there. The node
-// still counts them as used, so a request that takes them cannot exceed a limit, and writes nothing that other
-// processors read.
+// A cache keeps the slots and bytes that requests on one stripe have released, for the next requests on that stripe.
+// The controller still counts the cache's contents as used. So a request that is served from the cache cannot exceed a
+// limit, and writes no memory that other processors read.
 //
-// Caches are used only while the node has room; see [Controller.hasRoom]. Before the controller rejects anything, it
-// closes them and takes their contents back, which makes its counts exact.
+// For example, three requests run and two finish. Controller.running stays at 3 and the cache has a surplus of 2, from
+// which the next two requests take their slots.
+//
+// Caches admit requests only while the node has ample capacity; see [Controller.hasAmpleCapacity]. Before the
+// controller rejects anything, it closes the caches and takes their contents back, which makes its counts exact.
 type cache struct {
-	mu      sync.Mutex // acquired after Controller.mu
-	open    bool       // changes only under both locks
-	surplus counts     // by which those of the controller are too high; zero unless open
+	mu sync.Mutex // acquired after Controller.mu
+	// open reports whether the cache is in use. It changes only under both mu and Controller.mu.
+	open bool
+	// surplus is the cache's contents: the amounts by which the controller's counts are too high. It is zero unless
+	// open.
+	surplus counts
 
-	pending sync.WaitGroup // unanswered requests that were admitted while it was open
+	// pending counts the unanswered requests that were admitted while the cache was open. A drain waits for them.
+	pending sync.WaitGroup
 
-	_ [72]byte // processors fetch cache lines in pairs
+	_ [72]byte // padding against false sharing; processors fetch cache lines in pairs
 }
 
-// counts has the fields of the same names in a Controller.
+// counts holds amounts of Controller.running, Controller.bytes and Controller.buffered.
 type counts struct{ running, bytes, buffered int64 }
 
-// admit takes a slot and size bytes for a request, and reports whether it had them.
+// admit takes a slot and size bytes for a request, and reports whether the cache had both.
 func (c *cache) admit(size int64) bool {
 	c.mu.Lock()
-	ok := c.absorb(counts{running: 1, bytes: size})
+	ok := c.applyLocked(counts{running: 1, bytes: size})
 	if ok {
 		c.pending.Add(1) // under the lock, so that a drain cannot miss it
 	}
@@ -32,16 +39,18 @@ func (c *cache) admit(size int64) bool {
 	return ok
 }
 
-// apply takes over a change of the controller's counts. It reports false if the cache is closed or has too little.
+// apply records a change of usage in the cache instead of in the controller's counts. A positive change takes from the
+// surplus, and a negative change adds to it. If the cache is closed or has too little, apply does nothing and reports
+// false.
 func (c *cache) apply(change counts) bool {
 	c.mu.Lock()
-	ok := c.absorb(change)
+	ok := c.applyLocked(change)
 	c.mu.Unlock()
 	return ok
 }
 
-// absorb implements apply. No limit applies to buffered, so its surplus may be negative.
-func (c *cache) absorb(change counts) bool {
+// applyLocked is apply for a caller that holds mu. No limit applies to buffered, so its surplus may be negative.
+func (c *cache) applyLocked(change counts) bool {
 	s := &c.surplus
 	if !c.open || s.running < change.running || s.bytes < change.bytes {
 		return false

@@ -2,47 +2,56 @@ package admission
 
 import "time"
 
-// A forecast predicts the results of one client's calls of one function.
+// A forecast predicts the size and duration of one client's calls of one function. Each call reserves the predicted
+// size, so a lower forecast lets more calls run at once.
 //
-// It is revised once per round of concurrent calls, from the largest result of the round. Revising it per result would
-// let the quick small results of a function release the budget that its slow large ones need.
+// A large result raises the forecast immediately. The forecast falls only at the end of a round, which is a group of
+// concurrent calls (see account), and never below the round's largest result. Lowering it per result would let the
+// quick small results of a function release the budget that its slow large results need.
 //
-// A round that takes far longer than the large results did times out. Its calls may be long polls, or wait for calls
-// that have not started, so the forecast must not hold back others indefinitely.
+// A round times out if it takes far longer than the large results did. Its calls may be long polls, or may wait for
+// calls that have not started, so the forecast must not hold back other calls indefinitely.
 type forecast struct {
 	estimate
 	source source
 
-	// The results of this round.
-	hasResult bool
-	largest   estimate
-	longest   time.Duration // also of the small ones
+	// These fields describe the current round.
+	hasResult bool          // some call has returned a result, of any size
+	largest   estimate      // the maximum size and duration of the large results
+	longest   time.Duration // the maximum duration of all results, including small ones
 }
 
 // A source is what a forecast is based on.
 type source uint8
 
 const (
-	guess        source = iota // nothing: the function has had no result
-	otherClients               // replaced after one round, so that one client's results do not throttle another
+	// guess means that the function has had no result on this node.
+	guess source = iota
+	// otherClients means the node's estimate. The client's own results replace it after one round, so that one client's
+	// results do not throttle another client.
+	otherClients
+	// ownResults means the earlier calls of this client.
 	ownResults
 )
 
 const (
-	// Before a function's first result, a burst of calls could exceed any limit. The guess is seldom right, so its
-	// round is short.
+	// guessedSize is assumed until a function's first result, because a burst of calls could otherwise exceed any
+	// limit. The guess is seldom right, so its round lasts only guessedTimeout.
 	guessedSize    = 4 << 20
 	guessedTimeout = 100 * time.Millisecond
-	minFirstCalls  = 4 // that start at once, however small the budget
+	// minFirstCalls is the number of guessed results that must fit the node's budget. A small budget lowers the guess.
+	minFirstCalls = 4
 
 	minRoundTimeout = time.Second
 
-	// The size is divided by these after a round of smaller results, and after one that timed out with none.
-	roundDecay   = 2
+	// roundDecay divides the predicted size after an ordinary round.
+	roundDecay = 2
+	// timeoutDecay divides the predicted size after a round that timed out with no result.
 	timeoutDecay = 8
 
-	// A round that is this many times quicker than the large results may have ended before their calls arrived. A forecast
-	// outlasts dozens of those, so maxQuick keeps them from adding up to a long delay.
+	// A result is quick if it came quickRound times sooner than large results do, and within maxQuick. A round of quick
+	// results may have ended before the slow calls of the same burst arrived, so it barely lowers the forecast. A
+	// forecast outlasts dozens of quick rounds, and maxQuick keeps them from adding up to a long delay.
 	quickRound = 16
 	maxQuick   = 20 * time.Millisecond
 )
@@ -55,7 +64,7 @@ func (f *forecast) timeout() time.Duration {
 	return max(2*f.elapsed, minRoundTimeout)
 }
 
-// observe adds a result to the round. A larger one takes effect at once.
+// observe adds a result to the current round. A large result that exceeds the forecast raises it at once.
 func (f *forecast) observe(result estimate, large bool) {
 	f.hasResult = true
 	f.longest = max(f.longest, result.elapsed)
@@ -70,25 +79,29 @@ func (f *forecast) wasQuick() bool {
 	return f.hasResult && f.largest.size == 0 && f.isQuick(f.longest)
 }
 
-// endRound revises the forecast.
+// endRound lowers the forecast, though not below the round's largest result, and clears the round's results.
 func (f *forecast) endRound(timedOut bool) {
-	from := ownResults
+	newSource := ownResults
 	switch {
 	case !timedOut && f.wasQuick():
+		// A quick round is too little evidence to replace the source.
 		f.estimate = f.afterQuick()
-		from = f.source
+		newSource = f.source
 	case f.source != ownResults && (f.hasResult || timedOut):
+		// The client's own round replaces a guess or the node's estimate entirely.
 		f.estimate = estimate{}
 	case timedOut && !f.hasResult:
+		// The running calls may be waiting for the delayed calls, so let many more start.
 		f.size /= timeoutDecay
 	case f.largest.size > 0:
 		f.size /= roundDecay
 		f.elapsed /= roundDecay
 	default:
+		// Without a large result, the round does not show how long large results take.
 		f.size /= roundDecay
 	}
-	*f = forecast{estimate: f.max(f.largest), source: from}
+	*f = forecast{estimate: f.max(f.largest), source: newSource}
 }
 
-// fade returns what is left of a maximum after weak evidence that it is too high.
+// fade lowers an estimated maximum by an eighth. It is the response to weak evidence that the estimate is too high.
 func fade[T ~int64](x T) T { return x - x/8 }

@@ -5,12 +5,14 @@ import (
 	"sync/atomic"
 )
 
-// handlerKey is the context key of an accepted request to one of the application's HTTP routes. Its value is an *atomic.Bool,
-// which is true while the handler runs. It includes the controller, because a process may have several nodes.
+// handlerKey is the context key of an accepted request to one of the application's HTTP routes. Its value is an
+// *atomic.Bool, which is true while the handler runs. The key includes the controller, because a process may have
+// several nodes.
 type handlerKey struct{ controller *Controller }
 
-// BeginHandler accepts a request to one of the application's HTTP routes. Until end is called, a drain waits for it, and
-// serves the calls that are made with the returned context. A request that arrives during a drain gets neither.
+// BeginHandler accepts a request to one of the application's HTTP routes. Until end is called, a drain waits for the
+// handler, and still serves the calls that are made with the returned context. If the node is already draining, the
+// handler is not tracked: the drain does not wait for it, and ctx is returned unchanged.
 func (c *Controller) BeginHandler(ctx context.Context) (_ context.Context, end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

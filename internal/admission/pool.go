@@ -13,10 +13,11 @@ const maxIdle = 256
 // pool reuses goroutines, because growing a new stack for each request costs more than a handoff.
 // It does not limit the running tasks.
 //
-// Each stripe has a share of the idle goroutines. A processor turns to the next stripes if its own is empty or full.
-// Under load all of them turn to the same few, so they skip a locked stripe too, and never wait for each other.
+// Each stripe has a list of idle goroutines. A processor tries the following stripes if its own list is empty or full.
+// Under load, all processors end up at the same few lists, so they also skip a locked list instead of waiting for it.
+// At worst, that starts or ends a goroutine needlessly.
 type pool struct {
-	idle    []idleList // by stripe
+	idle    []idleList // indexed by stripe
 	running sync.WaitGroup
 }
 
@@ -26,7 +27,7 @@ type Task interface{ Work() }
 // A worker is a goroutine of a pool.
 type worker struct {
 	tasks  chan Task // capacity 1
-	stripe int       // on which its latest task was submitted
+	stripe int       // the stripe on which the latest task was submitted
 }
 
 // submit runs t on an idle or new goroutine. It never blocks.
@@ -42,6 +43,7 @@ func (p *pool) submit(t Task) {
 	p.running.Go(func() { p.work(t, stripe) })
 }
 
+// list returns the idle list of a stripe, wrapping around. The number of stripes is a power of two.
 func (p *pool) list(stripe int) *idleList { return &p.idle[stripe&(len(p.idle)-1)] }
 
 // work runs t and the tasks that follow. A task may call runtime.Goexit, because the goroutine is
@@ -57,7 +59,7 @@ func (p *pool) work(t Task, stripe int) {
 	}
 }
 
-// park puts a goroutine on an idle list. It reports false if none takes it.
+// park puts w on an idle list. It reports false if no list accepts w, whose goroutine must then exit.
 func (p *pool) park(w *worker) bool {
 	for i := range p.idle {
 		if p.list(w.stripe + i).push(w) {
@@ -77,13 +79,13 @@ func (p *pool) close() {
 
 // An idleList holds the idle goroutines of one stripe. The zero value is empty.
 type idleList struct {
-	size atomic.Int32 // of workers, so that an empty or full list can be skipped without the lock
+	size atomic.Int32 // len(workers), so that an empty or full list can be skipped without the lock
 
 	mu      sync.Mutex
 	closed  bool
 	workers []*worker // LIFO: the most recently used stack is still in the CPU cache
 
-	_ [88]byte // processors fetch cache lines in pairs
+	_ [88]byte // padding against false sharing; processors fetch cache lines in pairs
 }
 
 // idleShare is the capacity of an idleList.

@@ -12,37 +12,42 @@ import (
 const (
 	nodeResultDivisor   = 2 // the node's budget is 1/2 of MaxInFlightBytes
 	clientResultDivisor = 8 // a client's budget is 1/8
-	spareDivisor        = 8 // the last 1/8 of the node's budget is for accounts that have reserved less than is free
+	headroomDivisor     = 8 // up to 1/8 of the node's budget is kept free for lighter accounts; see account.hasBudget
 )
 
-// resultBudget tracks the large results that clients have not read or that are being computed.
+// resultBudget tracks the large results that are being computed, or that clients have not read.
+//
+// A call goes through [Controller.ReserveResult], [Reservation.TryStart] if it has a concurrency limit,
+// [Controller.LearnResult] and [Reservation.Release]. Its response then counts through [Controller.AddUnread]. The
+// decisions are made by an account, which holds the reservations of one client for one function.
 type resultBudget struct {
-	mu      sync.Mutex // also guards all accounts and Reservations
-	sizes   resultSizes
-	bytes   int64
-	waiting list.List // of the accounts that have waiting calls, which take turns
+	mu      sync.Mutex  // also guards all accounts and Reservations
+	sizes   resultSizes // the node's estimates, from the results of all clients
+	bytes   int64       // reserved and unread bytes, with each client capped at maxResultShare
+	waiting list.List   // the *accounts that have waiting calls, in round-robin order
 }
 
 // A Reservation is a call's share of the budget for results. A nil *Reservation is valid and empty.
 type Reservation struct {
 	account *account
 	state   reservationState
-	round   uint64    // of the account, once it is granted
-	since   time.Time // when it was granted or started
-	basis   estimate  // the forecast when it was granted, unless that was a guess
+	round   uint64    // the number of the account's round in which the reservation was granted
+	since   time.Time // when the reservation was granted, or the call started
+	basis   estimate  // the forecast at the time of the grant; zero if the forecast was a guess
 
-	// Only if the call had to wait.
+	// These fields are set only if the call had to wait.
 	granted chan struct{}
-	queued  *list.Element // in account.waiting
+	queued  *list.Element // the reservation's element in account.waiting
 }
 
+// A reservationState is a stage in the life of a Reservation. The states from granted on hold budget.
 type reservationState uint8
 
 const (
 	released reservationState = iota
-	waiting
-	granted
-	started
+	waiting                   // the call is queued for budget
+	granted                   // the call has budget, but may still wait for a concurrency limit
+	started                   // TryStart has confirmed the reservation
 )
 
 // TryReserveResult is like ReserveResult, but reports false instead of queueing the call.
@@ -56,6 +61,8 @@ func (c *Controller) ReserveResult(quota *Quota, function string) (r *Reservatio
 	return c.reserve(quota, keyOf(function), true)
 }
 
+// reserve implements ReserveResult if queue is set, and otherwise TryReserveResult. A call never overtakes the waiting
+// calls of its account, unless it needs no reservation.
 func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Reservation, ready bool) {
 	if c.expectsSmall(quota, key) {
 		return nil, true
@@ -63,10 +70,13 @@ func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Rese
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	a := c.accountOf(quota, key)
-	defer a.settle()
+	defer a.reconcile()
+	if a.forecast.size == 0 {
+		return nil, true
+	}
 	ready = a.waiting.Len() == 0 && a.hasBudget()
-	if a.forecast.size == 0 || !ready && !queue {
-		return nil, a.forecast.size == 0
+	if !ready && !queue {
+		return nil, false
 	}
 	r = &Reservation{account: a}
 	if ready {
@@ -83,7 +93,7 @@ func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Rese
 // the client has had none, or no client has had large ones.
 func (c *Controller) ClientResultSize(quota *Quota, function string) (size int64, known bool) {
 	key := keyOf(function)
-	if quota.accountsLike(key).Load() == 0 {
+	if quota.accountsInBucket(key).Load() == 0 {
 		return 0, false
 	}
 	c.results.mu.Lock()
@@ -94,16 +104,17 @@ func (c *Controller) ClientResultSize(quota *Quota, function string) (size int64
 	return 0, false
 }
 
-// expectsSmall is the fast path for small results, which takes no lock. quota may be nil.
+// expectsSmall reports whether a call certainly needs no reservation: the function's results are small, and the client
+// has no account that could predict otherwise. This fast path takes no lock. quota may be nil.
 func (c *Controller) expectsSmall(quota *Quota, key functionKey) bool {
-	return c.results.sizes.isSmall(key) && (quota == nil || quota.accountsLike(key).Load() == 0)
+	return c.results.sizes.isSmall(key) && (quota == nil || quota.accountsInBucket(key).Load() == 0)
 }
 
 // Granted returns a channel that is closed when a call that had to wait may start.
 func (r *Reservation) Granted() <-chan struct{} { return r.granted }
 
-// TryStart confirms a reservation after the call has waited for a concurrency limit. It reports false if the
-// reservation has expired meanwhile, or the client's results have turned out too large.
+// TryStart confirms a reservation after the call has waited for a concurrency limit. It reports false if r is nil, if r
+// has expired meanwhile, or if the client's results have turned out too large. The call must then reserve again.
 func (r *Reservation) TryStart() bool {
 	if r == nil {
 		return false
@@ -111,22 +122,27 @@ func (r *Reservation) TryStart() bool {
 	a := r.account
 	a.controller.results.mu.Lock()
 	defer a.controller.results.mu.Unlock()
-	in := a.roundOf(r)
-	if in == nil && r.state == granted {
-		a.controller.accountOf(a.quota, a.key).restore(r.basis) // a may have been forgotten
+	callRound := a.roundOf(r)
+	if callRound == nil {
+		if r.state == granted {
+			// The round timed out before this call could start, so the forecast was lowered by mistake. Look the
+			// account up again, because it may have been forgotten since.
+			a.controller.accountOf(a.quota, a.key).restore(r.basis)
+		}
+		return false
 	}
-	if in == nil || r.state == started {
-		return in != nil
+	if r.state == started {
+		return true
 	}
-	a.borrow()
-	defer a.settle()
+	a.adoptNodeEstimate()
+	defer a.reconcile()
 	if !a.clientHasBudget(a.current.started + a.next.started) {
 		return false
 	}
 	r.state = started
 	r.since = time.Now()
-	in.started++
-	if in == &a.current {
+	callRound.started++
+	if callRound == &a.current {
 		a.since = r.since
 	}
 	return true
@@ -141,7 +157,7 @@ func (r *Reservation) Release() {
 	a.controller.results.mu.Lock()
 	defer a.controller.results.mu.Unlock()
 	a.release(r)
-	a.settle()
+	a.reconcile()
 	a.controller.grantWaiting()
 }
 
@@ -150,10 +166,11 @@ type Result struct {
 	Function    string
 	Size        int64
 	Elapsed     time.Duration // may include waits on this node
-	Reservation *Reservation  // of the call, not yet released; may be nil
+	Reservation *Reservation  // the call's reservation, not yet released; may be nil
 }
 
-// LearnResult updates the expectations for later calls. quota is that of the call's client, or nil.
+// LearnResult updates the node's estimate for a function, and the client's forecast, with a call's result. quota
+// belongs to the call's client, and may be nil.
 func (c *Controller) LearnResult(quota *Quota, result Result) {
 	key := keyOf(result.Function)
 	large := c.IsLargeResult(result.Size)
@@ -164,9 +181,10 @@ func (c *Controller) LearnResult(quota *Quota, result Result) {
 	defer c.results.mu.Unlock()
 	if r := result.Reservation; r != nil {
 		// Waits that the budget caused must not count, or they would grow with each round.
-		result.Elapsed = min(result.Elapsed, time.Since(r.since), time.Since(r.account.relieved))
+		result.Elapsed = min(result.Elapsed, time.Since(r.since), time.Since(r.account.unblockedAt))
 	}
 	e := estimate{size: result.Size, elapsed: result.Elapsed}
+	// The node's estimate is a decaying maximum: results lower it a little, and a larger result replaces it.
 	shared, _ := c.results.sizes.get(key)
 	switch {
 	case large:
@@ -182,15 +200,16 @@ func (c *Controller) LearnResult(quota *Quota, result Result) {
 	if quota != nil {
 		a := c.accountOf(quota, key)
 		a.forecast.observe(e, large)
-		if a.calls() == 0 {
+		if a.calls() == 0 { // no release will end this round
 			a.endRound(false)
 		}
-		a.settle()
+		a.reconcile()
 	}
 	c.grantWaiting()
 }
 
-// RecordResult announces a large result that has yet to be encoded. Calls of clients that have had no result expect it.
+// RecordResult raises the node's estimate for a function to the size of a large result that has yet to be encoded. The
+// estimate applies to the clients that have no results of their own.
 func (c *Controller) RecordResult(function string, size int64) {
 	key := keyOf(function)
 	c.results.mu.Lock()
@@ -200,7 +219,7 @@ func (c *Controller) RecordResult(function string, size int64) {
 	c.results.sizes.set(key, c.ifLarge(e))
 }
 
-// ifLarge returns e, or the estimate for small results.
+// ifLarge returns e if its size is large. Otherwise it returns the zero estimate, which stands for small results.
 func (c *Controller) ifLarge(e estimate) estimate {
 	if !c.IsLargeResult(e.size) {
 		return estimate{}
@@ -219,28 +238,33 @@ func (c *Controller) AddUnread(quota *Quota, size int64) {
 	}
 }
 
-// addResults charges a client's results. The caller holds the lock.
+// addResults adds size to the reserved and unread bytes of a client and of the node. The caller holds results.mu.
 func (c *Controller) addResults(quota *Quota, size int64) {
 	quota.results += size
 	c.results.bytes += cappedChange(quota.results, size, c.maxResultShare())
 }
 
-// maxResultShare returns the most that one client counts against the node's budget, so that it never delays another.
+// maxResultShare returns the most that one client counts against the node's budget. The cap is half of that budget, so
+// that a single client cannot use it up.
 func (c *Controller) maxResultShare() int64 { return c.resultLimit(2 * nodeResultDivisor) }
 
-// resultLimit returns a fraction of MaxInFlightBytes that is enough to start one call.
+// resultLimit returns MaxInFlightBytes/divisor, but at least 1, which is enough to start one call.
 func (c *Controller) resultLimit(divisor int64) int64 {
 	return max(c.node.Config.MaxInFlightBytes/divisor, 1)
 }
 
-// grantWaiting starts the waiting calls that have budget. The caller holds the lock.
+// grantWaiting starts the waiting calls that have budget. The accounts take turns, one call each, until all of them are
+// blocked. The caller holds results.mu.
 func (c *Controller) grantWaiting() {
-	turns := &c.results.waiting
-	for blocked := 0; blocked < turns.Len(); blocked++ {
-		a, _ := turns.Front().Value.(*account)
-		turns.MoveToBack(a.queued)
-		if a.grantNext() {
-			blocked = -1
+	accounts := &c.results.waiting
+	blockedInARow := 0
+	for blockedInARow < accounts.Len() {
+		a, _ := accounts.Front().Value.(*account)
+		accounts.MoveToBack(a.queued)
+		if ok := a.grantNext(); ok {
+			blockedInARow = 0
+		} else {
+			blockedInARow++
 		}
 	}
 }
