@@ -8,29 +8,34 @@ import (
 
 // A Change is a change of a live node's catalog, in one form for deltas and whole catalogs.
 type Change struct {
-	removed       []wire.OfferKey
-	added         []wire.Offer
-	before, after []string // the resources of the removed offers, and of the added ones
+	removed []wire.OfferKey
+	added   []wire.Offer
 
-	absences     []wire.Absence
-	setsAbsences bool // absences is the whole list, and not edits
+	// A node's resources are locs that apply to all its offers. The removed offers had oldResources, and the added
+	// offers have newResources.
+	oldResources, newResources []string
+
+	// departures is the catalog's whole list of departures if setsDepartures is true, and otherwise edits of that list.
+	departures     []wire.Absence
+	setsDepartures bool
 }
 
 // DeltaOf returns the change that d makes to a catalog. If d sets the resources, the catalog must be complete.
 func DeltaOf(before *wire.Catalog, d *wire.Delta) Change {
 	c := Change{
-		removed: d.Removed, added: d.Added, before: before.Resources, after: before.Resources,
-		absences: d.Absences, setsAbsences: d.SetsAbsences,
+		removed: d.Removed, added: d.Added, oldResources: before.Resources, newResources: before.Resources,
+		departures: d.Absences, setsDepartures: d.SetsAbsences,
 	}
-	if d.SetsResources { // which changes every offer
+	if d.SetsResources { // resources apply to every offer, so all offers count as removed and added again
 		c.removed = slices.Concat(d.Removed, keysOf(before.Functions))
 		c.added = before.Apply(d).Functions
-		c.after = d.Resources
+		c.newResources = d.Resources
 	}
 	return c
 }
 
-// ReplacementOf returns the change from one catalog to the next.
+// ReplacementOf returns the change from one whole catalog to the next. Every offer of next counts as added. An earlier
+// offer counts as removed if next lacks it, or if the resources have changed.
 func ReplacementOf(before, next *wire.Catalog) Change {
 	removed := keysOf(before.Functions)
 	if len(removed) > 0 && slices.Equal(before.Resources, next.Resources) {
@@ -39,8 +44,8 @@ func ReplacementOf(before, next *wire.Catalog) Change {
 		removed = slices.DeleteFunc(removed, func(o wire.OfferKey) bool { return kept.has(o.Name, o.Locs) })
 	}
 	return Change{
-		removed: removed, added: next.Functions, before: before.Resources, after: next.Resources,
-		absences: next.Absences, setsAbsences: true,
+		removed: removed, added: next.Functions, oldResources: before.Resources, newResources: next.Resources,
+		departures: next.Absences, setsDepartures: true,
 	}
 }
 

@@ -11,21 +11,24 @@ import (
 )
 
 const (
-	// maxHistorySize limits the former offers plus their locs. Beyond it the oldest are forgotten.
+	// maxHistorySize limits the number of former offers plus their locs. Beyond it, the oldest offers are forgotten.
 	maxHistorySize = 1 << 16
 
-	// maxOutageBytes limits what a joining node is told. It keeps the message small, so that no catalog overtakes it.
+	// maxOutageBytes limits the outages that a joining node is sent. The message must be small, so that no catalog
+	// overtakes it.
 	maxOutageBytes = 32 << 10
 )
 
-// A formerOffer is an offer with the departure of its latest provider to go. Others may still have it. It is immutable.
+// A formerOffer is an offer that has lost a provider, with the latest such departure. Other providers may still have
+// the offer. A formerOffer is immutable once inserted, so it may be read without the lock.
 type formerOffer struct {
 	Departure
 	function, key   string
 	locs, resources []string   // sorted
-	slot            route.Slot // in formerFunction.index
+	slot            route.Slot // the offer's position in formerFunction.index
 }
 
+// formerKey identifies an offer among the former offers of its function.
 func formerKey(locs, resources []string) string { return setKey(locs) + "\x00\x00" + setKey(resources) }
 
 func (o *formerOffer) size() int { return 1 + len(o.locs) + len(o.resources) }
@@ -35,7 +38,8 @@ func (o *formerOffer) served() []string {
 	return registry.SortedSet(slices.Concat(o.locs, o.resources))
 }
 
-// outranks reports whether o stays when its offer is reported as gone again.
+// outranks reports whether o keeps its departure when d is reported for the same offer. The later departure wins, with
+// one exception: a node withdraws the offers of a disconnected worker, and the withdrawal must not hide the real cause.
 func (o *formerOffer) outranks(d Departure) bool {
 	announcesDisconnect := o.cause == wire.WorkerDisconnected && d.cause == wire.OffersWithdrawn && o.node == d.node
 	return announcesDisconnect || o.since.After(d.since)
@@ -47,7 +51,8 @@ type formerFunction struct {
 	index route.Index[*formerOffer]
 }
 
-// history holds the former offers. The zero value is empty.
+// history remembers the last departure of each offer, so that errors and reports can distinguish a lost provider from a
+// name that never existed. Offers do not expire with age; see maxHistorySize. The zero value is empty.
 type history struct {
 	byFunction map[string]*formerFunction
 	size       int
@@ -116,7 +121,7 @@ func (h *history) remove(o *formerOffer) {
 	}
 }
 
-// shrink forgets the oldest offers, and enough of them that sorting is rare.
+// shrink forgets the oldest offers. It frees a quarter of the limit, so that the history rarely has to be sorted.
 func (h *history) shrink() {
 	for _, o := range oldestFirst(h.all()) {
 		if h.size <= maxHistorySize*3/4 {
@@ -138,7 +143,7 @@ func oldestFirst(list []*formerOffer) []*formerOffer {
 	return list
 }
 
-// eachMatch is like [route.Table.EachMatch].
+// eachMatch visits the former offers of a function that had all of locs, until visit returns false.
 func (h *history) eachMatch(function string, locs []string, visit func(offered, resources []string) bool) {
 	offers := h.byFunction[function]
 	if offers == nil {
@@ -159,12 +164,14 @@ func (r *Record) formerOffers() []*formerOffer {
 	return oldestFirst(list)
 }
 
-// Outages returns the former offers that nobody provides, for a node that joins. If not all fit, it prefers the latest of
-// each function, so that one with many shards does not crowd out the others.
+// Outages returns the former offers that nobody provides, for a node that joins. If not all fit, it prefers the latest
+// of each function, so that a function with many shards does not crowd out the others.
 func (r *Record) Outages() (list []wire.Absence) {
 	offers := slices.DeleteFunc(r.formerOffers(), func(o *formerOffer) bool { return r.IsProvided(o.function, o.served()) })
 	slices.Reverse(offers)
-	rank, count := make(map[*formerOffer]int), make(map[string]int)
+	// Put the latest offer of every function first, then the second latest of every function, and so on.
+	rank := make(map[*formerOffer]int)
+	count := make(map[string]int)
 	for _, o := range offers {
 		rank[o] = count[o.function]
 		count[o.function]++
@@ -174,7 +181,8 @@ func (r *Record) Outages() (list []wire.Absence) {
 	for _, o := range offers {
 		const timeBytes = 8
 		budget -= timeBytes
-		if !budget.spend(o.node, o.resources) || !budget.spend(o.function, o.locs) || len(list) == wire.MaxAbsences {
+		fits := budget.spend(o.node, o.resources) && budget.spend(o.function, o.locs)
+		if !fits || len(list) == wire.MaxAbsences {
 			break
 		}
 		list = append(list, wire.Absence{

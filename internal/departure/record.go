@@ -11,6 +11,10 @@ import (
 )
 
 // Record is one node's record of departed providers. It is safe for concurrent use.
+//
+// The cluster notifies the record of each change of membership or of a catalog. When a provider goes away, its shards
+// (its functions at each loc) count as missing. They are retired, and so no longer missing, when a live provider
+// registers or deliberately withdraws them.
 type Record struct {
 	node    *nodestate.State
 	offers  *registry.Local
@@ -18,12 +22,12 @@ type Record struct {
 	members Members
 
 	mu          sync.Mutex
-	current     table
-	history     history
-	listed      absenceList
-	ownRestart  *registry.Restart // the one that is in current; may be nil
-	lastSerial  uint64            // of the exits of this node's workers
-	withdrawnAt time.Time
+	current     table             // the departures whose shards count as missing
+	history     history           // the last departure of each offer, which explains errors
+	listed      catalogList       // the part of current that this node's catalog lists
+	ownRestart  *registry.Restart // the restart that syncRestart last copied to current; may be nil
+	lastSerial  uint64            // the serial of the latest exit of a local worker; see key
+	withdrawnAt time.Time         // see WithdrawnAt
 }
 
 // Routes holds the offers of the other live nodes; see [route.Table].
@@ -33,7 +37,8 @@ type Routes interface {
 
 // Members is what the record needs to know about the cluster. Only the methods that apply or announce a change use it.
 type Members interface {
-	// Follows reports whether this node is the given one, or applies the changes of its catalog.
+	// Follows reports whether the given incarnation of a node is this node itself, or a member whose catalog changes
+	// this node applies.
 	Follows(id string, incarnation uint64) bool
 	// IsRelay reports whether this node has to list the departures of others.
 	IsRelay() bool
@@ -49,13 +54,14 @@ type Node struct {
 func NewRecord(node *nodestate.State, offers *registry.Local, routes Routes, members Members) *Record {
 	return &Record{
 		node: node, offers: offers, routes: routes, members: members,
-		current: newTable(), listed: absenceList{self: node.ID, sizes: make(map[key]byteBudget)},
+		current: newTable(), listed: catalogList{self: node.ID, sizes: make(map[key]byteBudget)},
 	}
 }
 
-// NodeGone records that a node has died or left with a catalog. It calls removeRoutes once a call that misses those
-// would find the reason. A node that leaves retires no shard of a dead one: a rolling restart must not hide that its
-// replica has died.
+// NodeGone records that a node has died or left. catalog is the node's last catalog. NodeGone calls removeRoutes after
+// updating the history and under the lock, so that a call which finds no route always finds the reason.
+//
+// Unlike a withdrawal, leaving retires no shards. Otherwise a rolling restart would hide that a replica has died.
 func (r *Record) NodeGone(n Node, cause wire.AbsenceCause, catalog *wire.Catalog, removeRoutes func()) {
 	d := Departure{Crashed: cause == wire.NodeDied, node: n.Name, cause: cause, since: time.Now()}
 	offers := keysOf(catalog.Functions)
@@ -63,7 +69,9 @@ func (r *Record) NodeGone(n Node, cause wire.AbsenceCause, catalog *wire.Catalog
 	defer r.mu.Unlock()
 	r.history.add(d, offers, catalog.Resources)
 	removeRoutes()
-	if !d.Crashed { // a replica makes this moot: if that goes away too, it has its own entry
+	if !d.Crashed {
+		// After an orderly exit, an offer with a live replica is not missing. If the replica goes too, it gets its own
+		// entry.
 		offers = slices.DeleteFunc(offers, func(o wire.OfferKey) bool {
 			return r.IsProvided(o.Name, slices.Concat(o.Locs, catalog.Resources))
 		})
@@ -72,11 +80,12 @@ func (r *Record) NodeGone(n Node, cause wire.AbsenceCause, catalog *wire.Catalog
 	r.current.add(key{n.ID, n.Incarnation}, newEntry(d, offers, catalog.Resources))
 }
 
-// NodeLive records that a node is live. If it counted as dead, it was only unreachable.
+// NodeLive records that a node is live. If the same incarnation counted as dead, it was only unreachable, and its
+// departure is removed. The crash of an earlier incarnation stays until it is retired or expires.
 func (r *Record) NodeLive(n Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.current.demote(n.ID)
+	r.current.clearCrashed(n.ID)
 	r.current.remove(key{n.ID, n.Incarnation})
 }
 
@@ -84,15 +93,15 @@ func (r *Record) NodeLive(n Node) {
 func (r *Record) NodeNotDead(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.current.demote(id)
+	r.current.clearCrashed(id)
 }
 
 // NodeChanged records a change of another node's catalog. It must precede the update of the routes, so that a call
 // which misses a route finds the reason.
 func (r *Record) NodeChanged(n Node, c Change) {
 	exited := make(offerSet)
-	for i := range c.absences {
-		if a := &c.absences[i]; a.Node == n.ID && a.Cause != wire.WorkerRestarting {
+	for i := range c.departures {
+		if a := &c.departures[i]; a.Node == n.ID && a.Cause != wire.WorkerRestarting {
 			exited.add(a.Offers)
 		}
 	}
@@ -101,8 +110,8 @@ func (r *Record) NodeChanged(n Node, c Change) {
 	defer r.mu.Unlock()
 	r.apply(n.Name, c, exited)
 	r.learnRestart(n.ID, c, followed)
-	for i := range c.absences {
-		r.learnAbsence(n.ID, &c.absences[i], followed)
+	for i := range c.departures {
+		r.learnDeparture(n.ID, &c.departures[i], followed)
 	}
 }
 
@@ -110,29 +119,31 @@ func (r *Record) NodeChanged(n Node, c Change) {
 func (r *Record) LocalChanged(c Change, vacated []wire.OfferKey) {
 	exited := make(offerSet)
 	exited.add(vacated)
-	withdrawsShard := func(o wire.OfferKey) bool { return len(o.Locs)+len(c.before) > 0 && !exited.has(o.Name, o.Locs) }
+	withdrawsShard := func(o wire.OfferKey) bool { return len(o.Locs)+len(c.oldResources) > 0 && !exited.has(o.Name, o.Locs) }
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.apply(r.node.Name(), c, exited)
-	r.history.restore(c.added, c.after)
+	r.history.restore(c.added, c.newResources)
 	if slices.ContainsFunc(c.removed, withdrawsShard) {
 		r.withdrawnAt = time.Now()
 	}
-	// This is recorded even if another node has a replica, whose worker may be exiting at the same time.
+	// The exit is recorded even if another node has a replica, whose worker may be exiting at the same time.
 	if e := r.exitOf(vacated); len(e.offers) > 0 {
 		r.lastSerial = max(r.lastSerial, uint64(time.Now().UnixMicro())) + 1 // above any incarnation
 		r.current.add(key{r.node.ID, r.lastSerial}, e)
 	}
 }
 
-// apply records the offers that the named node has removed and added. r.mu must be held.
+// apply records a catalog change of the named node. Removed offers enter the history, and both removed and added offers
+// retire the shards of earlier departures. exited holds the offers that were removed because their worker exited,
+// rather than deliberately; see table.retire. r.mu must be held.
 func (r *Record) apply(node string, c Change, exited offerSet) {
-	r.history.add(Departure{node: node, cause: wire.OffersWithdrawn, since: time.Now()}, c.removed, c.before)
+	r.history.add(Departure{node: node, cause: wire.OffersWithdrawn, since: time.Now()}, c.removed, c.oldResources)
 	for _, o := range c.removed {
-		r.current.retire(o.Name, o.Locs, c.before, exited)
+		r.current.retire(o.Name, o.Locs, c.oldResources, exited)
 	}
 	for i := range c.added {
-		r.current.retire(c.added[i].Name, c.added[i].Locs, c.after, nil)
+		r.current.retire(c.added[i].Name, c.added[i].Locs, c.newResources, nil)
 	}
 }
 
@@ -148,20 +159,25 @@ func (r *Record) WorkerDisconnected(offers []wire.OfferKey) {
 	r.history.add(Departure{node: r.node.Name(), cause: wire.WorkerDisconnected, since: time.Now()}, offers, r.offers.Resources())
 }
 
-// WithdrawnAt returns when this node last announced that it retires a shard.
+// WithdrawnAt returns when this node last announced the deliberate withdrawal of a shard. A node lets that announcement
+// spread before it leaves, or its peers would report the shard as missing.
 func (r *Record) WithdrawnAt() time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.withdrawnAt
 }
 
-// syncRestart copies the restart of this node's workers from the registry, which has it before their offers are removed.
-// r.mu must be held.
+// syncRestart copies the restart of this node's workers from the registry to the table. The registry records a restart
+// before it removes the workers' offers, so a call that misses an offer finds the restart. r.mu must be held.
 func (r *Record) syncRestart() {
-	restart, resources := r.offers.Registry.Restart(), r.offers.Resources()
+	restart := r.offers.Registry.Restart()
+	resources := r.offers.Resources()
 	k := key{r.node.ID, restartSerial}
-	if restart == r.ownRestart && (restart == nil || slices.Equal(resources, r.current.entries[k].resources)) {
-		return
+	if restart == r.ownRestart {
+		upToDate := restart == nil || slices.Equal(resources, r.current.entries[k].resources)
+		if upToDate {
+			return
+		}
 	}
 	r.ownRestart = restart
 	if restart == nil {

@@ -14,10 +14,10 @@ func TestRestartReachesPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		origin := newTestRecord(t, 64<<20, "gpu")
 		member := Node{ID: origin.node.ID, Incarnation: 1}
-		follow := func(absences []wire.Absence) *Record {
+		follow := func(departures []wire.Absence) *Record {
 			c := newTestRecord(t, 64<<20)
 			c.node.ID = "peer"
-			c.NodeChanged(member, ReplacementOf(new(wire.Catalog), &wire.Catalog{Absences: absences}))
+			c.NodeChanged(member, ReplacementOf(new(wire.Catalog), &wire.Catalog{Absences: departures}))
 			c.members = fakeCluster{member.ID: true}
 			return c
 		}

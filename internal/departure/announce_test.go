@@ -14,8 +14,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// announceAbsences applies the changes of c's departures to its catalog. It returns the size of the delta.
-func announceAbsences(t rapid.TB, c *Record, catalog *wire.Catalog) int {
+// announceDepartures applies the changes of c's departures to its catalog. It returns the size of the delta.
+func announceDepartures(t rapid.TB, c *Record, catalog *wire.Catalog) int {
 	var d wire.Delta
 	d.Absences, d.SetsAbsences = c.TakeAbsences()
 	text, err := wire.AppendDelta(nil, &d)
@@ -64,7 +64,7 @@ func missingLocs(c *Record, required []string) map[string]bool {
 }
 
 // A node that reads the edited list must report the same shards as the node that saw everything happen.
-func TestEditedAbsencesMatchDepartures(t *testing.T) {
+func TestEditedListMatchesDepartures(t *testing.T) {
 	locs := rapid.SampledFrom([][]string{{"a"}, {"b"}, {"a", "gpu"}, {"b", "gpu"}, {"c", "gpu"}, {"gpu"}})
 	rapid.Check(t, func(rt *rapid.T) {
 		c, catalog := newTestRecord(t, 64<<20), new(wire.Catalog)
@@ -75,9 +75,9 @@ func TestEditedAbsencesMatchDepartures(t *testing.T) {
 			},
 			"expire":   func(rt *rapid.T) { c.current.remove(key{c.node.ID, uint64(serial.Draw(rt, "serial"))}) },
 			"retire":   func(rt *rapid.T) { c.current.retire("f", locs.Draw(rt, "locs"), nil, nil) },
-			"announce": func(rt *rapid.T) { announceAbsences(rt, c, catalog) },
+			"announce": func(rt *rapid.T) { announceDepartures(rt, c, catalog) },
 		})
-		announceAbsences(rt, c, catalog)
+		announceDepartures(rt, c, catalog)
 		joiner := newTestRecord(t, 64<<20)
 		joiner.NodeChanged(Node{ID: "relay"}, ReplacementOf(new(wire.Catalog), catalog))
 		for _, required := range [][]string{nil, {"gpu"}, {"a"}} {
@@ -88,14 +88,14 @@ func TestEditedAbsencesMatchDepartures(t *testing.T) {
 	})
 }
 
-func TestFullAbsenceListStaysCheap(t *testing.T) {
+func TestFullListStaysCheap(t *testing.T) {
 	const exits = 1500
 	for _, maxMessageBytes := range []int64{64 << 10, 64 << 20} {
 		c, catalog := newTestRecord(t, maxMessageBytes), new(wire.Catalog)
 		total := 0
 		for i := range exits {
 			exitWorker(c, i, []string{fmt.Sprint("s=", i)})
-			total += announceAbsences(t, c, catalog)
+			total += announceDepartures(t, c, catalog)
 			if newest := c.listed.sizes[key{c.node.ID, uint64(i)}]; newest == 0 {
 				t.Fatalf("exit %d is not listed", i)
 			}
@@ -110,9 +110,9 @@ func TestFullAbsenceListStaysCheap(t *testing.T) {
 func TestDeparturesExpire(t *testing.T) {
 	c, catalog := newTestRecord(t, 64<<20), new(wire.Catalog)
 	exitWorker(c, 1, []string{"a"})
-	announceAbsences(t, c, catalog)
+	announceDepartures(t, c, catalog)
 	c.current.expiring[0].since = time.Now().Add(-reportTTL)
-	announceAbsences(t, c, catalog)
+	announceDepartures(t, c, catalog)
 	if left := len(catalog.Absences) + len(c.current.entries) + len(c.current.byLoc) + c.current.size + int(c.listed.size); left != 0 {
 		t.Errorf("left: %+v, %+v, %+v", catalog.Absences, c.current, c.listed)
 	}
@@ -126,14 +126,14 @@ func BenchmarkWorkerExit(b *testing.B) {
 			for i := range n {
 				exitWorker(c, i, []string{fmt.Sprint("s=", i)})
 			}
-			announceAbsences(b, c, nil)
+			announceDepartures(b, c, nil)
 			locs, total := []string{"churn"}, 0
 			b.ReportAllocs()
 			for b.Loop() {
 				exitWorker(c, n, locs)
-				total += announceAbsences(b, c, nil)
+				total += announceDepartures(b, c, nil)
 				c.current.retire("f", locs, nil, nil)
-				total += announceAbsences(b, c, nil)
+				total += announceDepartures(b, c, nil)
 			}
 			b.ReportMetric(float64(total)/float64(b.N), "wire-B/op")
 		})
