@@ -6,44 +6,54 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// blame returns the errors of the calls that a crashed worker has taken with it, by their IDs. None of them may have been
-// finished yet. lost is the error of a call whose worker has merely disconnected.
+// blame decides which calls a worker's crash counts against, and returns the error of each call by its ID. A call fails
+// for good once [rpcerr.MaxCrashes] crashes have counted against it. lost is the error for a plain disconnect, which
+// counts no crash. blame must run before any of the calls is finished.
 //
-// The crash counts against every call, except one that was waiting for a nested call while a suspect ran beside it. That
-// suspect takes the blame, and shares it only with its own callers, because their retries would repeat it.
+// An outermost call and the calls nested in it form a tree, in which the outermost call has depth 0. A call is waiting
+// if it has a nested call in progress. A culprit is a call that was not waiting and has been through a crash before,
+// which makes it the likely cause. The rules are:
+//
+//   - Without a culprit, the cause is unknown, so the crash counts against every call.
+//   - The crash always counts against a call that was not waiting.
+//   - A waiting call with a culprit deeper in its own tree fails for good, because its retry would repeat the culprit.
+//   - Any other waiting call is a bystander, and the crash does not count against it.
+//
+// blame also marks a call as orphaned if a waiting call above it in its tree was lost too; see orphanWait.
 func blame(calls map[string]pendingCall, lost *rpcerr.Error) map[string]*rpcerr.Error {
-	waits := make(map[string]bool, len(calls))
-	callers := make(map[uint32]int)  // by tree, the least depth of the calls that wait
-	culprits := make(map[uint32]int) // by tree, the greatest depth of the suspects that do not
-	for u, c := range calls {
-		at := c.state.lineage()
-		waits[u] = c.state.awaitsNested()
+	waiting := make(map[string]bool, len(calls))
+	shallowestWaiter := make(map[uint32]int) // each tree's least depth of a waiting call
+	deepestCulprit := make(map[uint32]int)   // each tree's greatest depth of a culprit
+	for id, c := range calls {
+		lineage := c.state.lineage()
+		waiting[id] = c.state.awaitsNested()
 		switch {
-		case waits[u]:
-			callers[at.Tree] = min(at.Depth, depthOf(callers, at.Tree))
+		case waiting[id]:
+			shallowestWaiter[lineage.Tree] = min(lineage.Depth, depthOf(shallowestWaiter, lineage.Tree))
 		case c.crashes > 0:
-			culprits[at.Tree] = max(at.Depth, culprits[at.Tree])
+			deepestCulprit[lineage.Tree] = max(lineage.Depth, deepestCulprit[lineage.Tree])
 		}
 	}
 
-	counted := lost.WithCrashes(1)
+	blamed := lost.WithCrashes(1)
 	errs := make(map[string]*rpcerr.Error, len(calls))
-	for u, c := range calls {
-		at := c.state.lineage()
-		c.state.orphaned.Store(depthOf(callers, at.Tree) < at.Depth)
+	for id, c := range calls {
+		lineage := c.state.lineage()
+		c.state.orphaned.Store(depthOf(shallowestWaiter, lineage.Tree) < lineage.Depth)
 		switch {
-		case !waits[u] || len(culprits) == 0:
-			errs[u] = counted
-		case culprits[at.Tree] > at.Depth:
-			errs[u] = rpcerr.FatalCallError()
+		case !waiting[id] || len(deepestCulprit) == 0:
+			errs[id] = blamed
+		case deepestCulprit[lineage.Tree] > lineage.Depth:
+			errs[id] = rpcerr.FatalCallError()
 		default:
-			errs[u] = lost
+			errs[id] = lost
 		}
 	}
 	return errs
 }
 
-// depthOf returns the entry of a tree, or the greatest depth if it has none.
+// depthOf returns the depth recorded for a tree. Without a record it returns math.MaxInt, which is deeper than any
+// call.
 func depthOf(depths map[uint32]int, tree uint32) int {
 	if depth, ok := depths[tree]; ok {
 		return depth

@@ -12,15 +12,19 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// Limits on what a worker says about the types of its functions.
+// A worker may declare the types of a function in three optional fields of its offer: "signature" is a line of text for
+// people, "schema" has JSON Schemas of the parameters and the result, and "input" names the parameter that takes an
+// input stream. This file validates the fields and limits their size. A bad declaration never prevents a registration.
+
+// Limits on the types that a worker declares for its functions.
 const (
 	maxSignature     = 1 << 10  // characters
 	maxSchemaBytes   = 64 << 10 // per offer
 	maxWorkerSchemas = 8 << 20  // bytes per worker
 )
 
-// declare sets the declarations of a worker's offers. A function is registered without one that is invalid or too
-// large, as it is by a node that predates the field.
+// declare parses the raw type fields of each offer into its declaration. A field that is invalid or too large is logged
+// and ignored, so the function is registered just as it would be by an older node that does not know the field.
 func (p *Pool) declare(w *Worker, offers []workerOffer) {
 	budget := maxWorkerSchemas - p.schemaBytes(w, offers)
 	for i := range offers {
@@ -36,7 +40,7 @@ func (p *Pool) declare(w *Worker, offers []workerOffer) {
 			before := c.budget
 			schemas, stream, schemaErr = c.parseSchemas(o.Schema)
 			o.schemaBytes = before - c.budget
-			budget -= o.schemaBytes // also after an error, to limit the work for one HELLO
+			budget -= o.schemaBytes // an invalid schema is charged too, to limit the work for one HELLO
 		}
 		input, inputErr := parseInput(o.Input)
 		if input != nil {
@@ -55,7 +59,8 @@ func (p *Pool) declare(w *Worker, offers []workerOffer) {
 	}
 }
 
-// schemaBytes returns the size of the worker's schemas, without those that offers will replace.
+// schemaBytes returns the total size of the worker's registered schemas, excluding any that offers are about to
+// replace.
 func (p *Pool) schemaBytes(w *Worker, offers []workerOffer) (size int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,10 +71,11 @@ func (p *Pool) schemaBytes(w *Worker, offers []workerOffer) (size int) {
 	return size
 }
 
-// signatures holds the groups whose signatures are in the catalog. The zero value is empty.
+// signatures indexes the groups whose signatures are in the catalog, the list of offers that the node sends to its
+// peers. fitSignatures uses the index to find the longest signatures. The zero value is empty.
 type signatures struct {
-	bySize map[int]map[*group]bool
-	bytes  int64
+	bySize map[int]map[*group]bool // the groups, by the length of their signature in bytes
+	bytes  int64                   // the total length of the signatures
 }
 
 func signatureSize(fn *registry.Function) int {
@@ -108,8 +114,9 @@ func (s *signatures) longest() map[*group]bool {
 	return s.bySize[longest]
 }
 
-// fitSignatures hides the longest signatures until the others fit into the capacity that the offers leave, so that
-// no signature prevents a registration. It returns the names of their functions. The caller holds p.mu.
+// fitSignatures hides signatures from the catalog, longest first, until the rest fit into the capacity that the offers
+// leave free. Offers take priority so that a signature never prevents a registration. fitSignatures returns the names
+// of the affected functions. The caller holds p.mu.
 func (p *Pool) fitSignatures(tx *registry.Tx) (hidden []string) {
 	fit := func() bool { return p.signatures.bytes <= max(p.capacity()-p.offerBytes, 0) }
 	for !fit() {
@@ -125,30 +132,40 @@ func (p *Pool) fitSignatures(tx *registry.Tx) (hidden []string) {
 	return hidden
 }
 
+// isGiven reports whether an optional JSON field is present and not null.
 func isGiven(field json.RawMessage) bool { return len(field) > 0 && string(field) != "null" }
 
+// parseSignature reads the "signature" of an offer. It returns "" if there is none.
 func parseSignature(field json.RawMessage) (signature string, err error) {
 	if !isGiven(field) {
 		return "", nil
 	}
-	if json.Unmarshal(field, &signature) != nil || utf8.RuneCountInString(signature) > maxSignature ||
-		!strings.HasPrefix(signature, "(") || strings.ContainsFunc(signature, unicode.IsControl) {
+	err = json.Unmarshal(field, &signature)
+	if err != nil || !isValidSignature(signature) {
 		return "", fmt.Errorf(`"signature" must be one line of at most %d characters that starts with "("`, maxSignature)
 	}
 	return signature, nil
 }
 
-// parseSchemas reads the "schema" of an offer.
+func isValidSignature(signature string) bool {
+	return utf8.RuneCountInString(signature) <= maxSignature &&
+		strings.HasPrefix(signature, "(") &&
+		!strings.ContainsFunc(signature, unicode.IsControl)
+}
+
+// parseSchemas reads the "schema" of an offer. stream reports whether the function's result is a stream.
 func (c *schemaCleaner) parseSchemas(field json.RawMessage) (_ *gofunc.Schemas, stream bool, err error) {
 	var in struct {
 		Params           []json.RawMessage
 		Keywords, Result json.RawMessage
 		Variadic, Stream bool
 	}
-	switch {
-	case len(field) > maxSchemaBytes:
+	if len(field) > maxSchemaBytes {
 		return nil, false, fmt.Errorf(`"schema" exceeds %d bytes`, maxSchemaBytes)
-	case json.Unmarshal(field, &in) != nil || in.Variadic && len(in.Params) == 0:
+	}
+	err = json.Unmarshal(field, &in)
+	lacksVariadicParam := in.Variadic && len(in.Params) == 0
+	if err != nil || lacksVariadicParam {
 		return nil, false, errors.New(`"schema" must be an object with a list "params", which is not empty if "variadic" is true`)
 	}
 	s := &gofunc.Schemas{Params: make([]json.RawMessage, len(in.Params)), Variadic: in.Variadic}
@@ -165,6 +182,7 @@ func (c *schemaCleaner) parseSchemas(field json.RawMessage) (_ *gofunc.Schemas, 
 	return s, in.Stream, nil
 }
 
+// cleanOptional is like clean, but returns JSON null for a schema that is absent.
 func (c *schemaCleaner) cleanOptional(schema json.RawMessage) (json.RawMessage, error) {
 	if !isGiven(schema) {
 		return json.RawMessage("null"), nil

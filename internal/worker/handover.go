@@ -7,7 +7,12 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 )
 
-// Offers returns the names of the functions that workers offer, by an ID that includes their locs.
+// This file has the steps with which the supervisor replaces a running worker process. The supervisor starts the new
+// process, uses Offers to check that it provides the old functions, moves the traffic with HandOver, and removes the
+// old offers with Withdraw. A process has one Worker for each of its connections.
+
+// Offers returns what the given workers offer. Each key identifies a function together with its locs, and the value is
+// the function's name.
 func (s *Succession) Offers(workers []*Worker) map[string]string {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
@@ -20,18 +25,23 @@ func (s *Succession) Offers(workers []*Worker) map[string]string {
 	return offers
 }
 
-// HandOver makes calls prefer the workers of a new process to those of the old one, whose keys they inherit.
-// No key of another worker moves.
+// HandOver makes calls prefer successors, the workers of a new process, to the workers of the old process.
+//
+// Routing keys are assigned by hashing workers' numbers. HandOver pairs old and new workers in the order of their
+// numbers, and swaps the numbers of each pair. So a successor inherits its predecessor's keys, and no key of another
+// worker moves. The old workers are then marked as unresponsive, which makes them a last resort.
 func (s *Succession) HandOver(old, successors []*Worker) {
 	p := s.pool
 	p.update(func(*registry.Tx) {
-		defer lockGroups(slices.Concat(old, successors))() // calls read the numbers under these locks
-		from, to := p.connectedByNumber(old), p.connectedByNumber(successors)
+		unlock := lockGroups(slices.Concat(old, successors)) // calls read the numbers under these locks
+		defer unlock()
+		from := p.connectedByNumber(old)
+		to := p.connectedByNumber(successors)
 		for i := range min(len(from), len(to)) {
-			a, b := from[i], to[i]
-			a.number, b.number = b.number, a.number
-			p.workers[a.number] = a
-			p.workers[b.number] = b
+			predecessor, successor := from[i], to[i]
+			predecessor.number, successor.number = successor.number, predecessor.number
+			p.workers[predecessor.number] = predecessor
+			p.workers[successor.number] = successor
 		}
 		for _, w := range old {
 			w.SetUnresponsive(true)
@@ -45,14 +55,16 @@ func (s *Succession) HandOver(old, successors []*Worker) {
 // Withdraw removes all offers of w. Its running calls continue.
 func (s *Succession) Withdraw(w *Worker) { s.pool.Unregister(w, nil) }
 
-// connectedByNumber returns those of workers that still have their number, sorted by it. The caller holds p.mu.
+// connectedByNumber returns the given workers sorted by number, without any that have disconnected and so released
+// their number. The caller holds p.mu.
 func (p *Pool) connectedByNumber(workers []*Worker) []*Worker {
 	connected := slices.DeleteFunc(slices.Clone(workers), func(w *Worker) bool { return p.workers[w.number] != w })
 	slices.SortFunc(connected, func(a, b *Worker) int { return cmp.Compare(a.number, b.number) })
 	return connected
 }
 
-// lockGroups locks all groups of workers. The caller holds Pool.mu, so that no one else locks several.
+// lockGroups locks every group that any of the workers belongs to. The caller holds Pool.mu, so no other goroutine
+// locks several groups at the same time, and the arbitrary order cannot deadlock.
 func lockGroups(workers []*Worker) (unlock func()) {
 	locked := make(map[*group]bool)
 	for _, w := range workers {

@@ -12,7 +12,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// An input is the input stream of one attempt. It is the [rpc.InputWriter] of its sender.
+// An input forwards a caller's input stream to the worker of one attempt.
+//
+// The call's message has only a placeholder for the stream. When the function wants items, the worker pulls: it sends a
+// message that grants credit in bytes. The sender then reads items from the caller, and writes them through the input's
+// [rpc.InputWriter] methods. Items cannot be read twice, so a call can be retried only until the first pull.
 type input struct {
 	sender *rpc.InputSender[string]
 	worker *Worker
@@ -21,16 +25,16 @@ type input struct {
 	caller uint32 // see [link.SendOptions]
 	stream link.Stream
 
-	failure   atomic.Pointer[rpcerr.Error] // set by Abort
-	interrupt context.CancelFunc           // of the attempt
+	failure   atomic.Pointer[rpcerr.Error] // the first error passed to Abort
+	interrupt context.CancelFunc           // cancels the attempt's context
 }
 
-// callWithInput is [Worker.call] for a call whose argument at position is an input stream. Once the worker has pulled,
-// any error says that the function ran, so nothing retries the call.
+// callWithInput runs an attempt of a call whose argument at position is an input stream. Once the worker has pulled,
+// any error reports that the function ran, so that nothing retries the call.
 func (w *Worker) callWithInput(ctx context.Context, s *slot, call *callState, position int) (codec.Value, *rpcerr.Error) {
 	items := wire.InputOf(call.Args[position])
 	if err := checkInput(items, position, s.offer.input); err != nil {
-		w.callSent(s.ticket)
+		w.callSent(s.ticket) // the call will never be sent, so nothing must wait for it
 		return codec.Value{}, err
 	}
 	ctx, interrupt := context.WithCancel(ctx)
@@ -47,7 +51,7 @@ func (w *Worker) callWithInput(ctx context.Context, s *slot, call *callState, po
 		return v, nil
 	}
 	in.sender.Stop()
-	if failure := in.failure.Load(); failure != nil {
+	if failure := in.failure.Load(); failure != nil { // report why the input was aborted, not the cancellation
 		return codec.Value{}, failure
 	}
 	if !in.sender.Pulled() {
@@ -59,13 +63,15 @@ func (w *Worker) callWithInput(ctx context.Context, s *slot, call *callState, po
 	return codec.Value{}, err.WithExecuted(rpcerr.ExecutedYes)
 }
 
-// rejectsItem reports whether a worker's error names an item that does not fit, but not its argument as a Go function's does.
+// rejectsItem reports whether a worker's error rejects an item of the stream without naming the argument. The node then
+// adds the argument, so that the error has the same details as a Go function's.
 func rejectsItem(e *rpcerr.Error) bool {
 	return e.Code == rpcerr.InvalidArgument && e.Details["item"] != nil && e.Details["argument"] == nil
 }
 
-// checkInput rejects an input stream that cannot be sent for the declared parameter, which may be nil. The worker would
-// take the placeholder for null.
+// checkInput returns an error if an input stream already has a reader, or if the function does not take a stream at
+// position. declared is nil if the function takes no stream. The node must check, because a worker that expects no
+// stream would read the placeholder as null.
 func checkInput(items *wire.Input, position int, declared *inputParam) *rpcerr.Error {
 	var e *rpcerr.Error
 	switch {
@@ -83,32 +89,33 @@ func checkInput(items *wire.Input, position int, declared *inputParam) *rpcerr.E
 	return e.WithDetail("argument", int64(position))
 }
 
-// Pull grants credit to the input stream of call u, if that is still running.
-func (w *Worker) Pull(u string, credit int64) {
-	if in := w.inputOf(u); in != nil {
-		in.sender.Grant(u, credit)
+// Pull grants credit, in bytes, to the input stream of a call. It does nothing if the call has ended.
+func (w *Worker) Pull(id string, credit int64) {
+	if in := w.inputOf(id); in != nil {
+		in.sender.Grant(id, credit)
 	}
 }
 
-// FailInput fails a call whose pull was discarded. Its function would wait forever.
-func (w *Worker) FailInput(u string, e *rpcerr.Error) {
-	if in := w.inputOf(u); in != nil {
-		in.Abort(u, e)
+// FailInput fails a call because the node had to discard the worker's pull message. The function would otherwise wait
+// for items forever.
+func (w *Worker) FailInput(id string, e *rpcerr.Error) {
+	if in := w.inputOf(id); in != nil {
+		in.Abort(id, e)
 	}
 }
 
-func (w *Worker) inputOf(u string) *input {
+func (w *Worker) inputOf(id string) *input {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.calls[u].input
+	return w.calls[id].input
 }
 
 // pulled reports whether the worker has asked for an item. in may be nil.
 func (in *input) pulled() bool { return in != nil && in.sender.Pulled() }
 
 // WriteItem implements [rpc.InputWriter].
-func (in *input) WriteItem(ctx context.Context, u string, n int64, item codec.Value) (cost int64, err error) {
-	message, err := in.appendItem(wire.BufferFor(len(item.Bytes())), u, item)
+func (in *input) WriteItem(ctx context.Context, id string, n int64, item codec.Value) (cost int64, err error) {
+	message, err := in.appendItem(wire.BufferFor(len(item.Bytes())), id, item)
 	if err != nil {
 		return 0, in.itemError(n, rpcerr.From(err))
 	}
@@ -117,8 +124,8 @@ func (in *input) WriteItem(ctx context.Context, u string, n int64, item codec.Va
 }
 
 // appendItem appends the message of an item. Its error is an *rpcerr.Error.
-func (in *input) appendItem(dst []byte, u string, item codec.Value) ([]byte, error) {
-	if in.param.Bytes && wire.IsCBORText(item) { // in JSON, the worker could not tell it from base64
+func (in *input) appendItem(dst []byte, id string, item codec.Value) ([]byte, error) {
+	if in.param.Bytes && wire.IsCBORText(item) { // in JSON, the worker could not tell text from base64
 		return dst, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedYes, "want bytes, not text")
 	}
 	if wire.IsForGoOnly(item) {
@@ -130,16 +137,18 @@ func (in *input) appendItem(dst []byte, u string, item codec.Value) ([]byte, err
 	}
 	w := in.worker
 	canAttach := takesAttachments(w.link)
-	m := wire.InputMessage{U: u, Item: item, MaxBytes: w.messageLimit(), Attach: in.attach || canAttach && wire.IsByteString(item)}
+	attach := in.attach || (canAttach && wire.IsByteString(item))
+	m := wire.InputMessage{U: id, Item: item, MaxBytes: w.messageLimit(), Attach: attach}
 	message, err := wire.AppendInputMessage(dst, &m)
-	if errors.Is(err, rpcerr.InvalidArgument) && !m.Attach && canAttach { // JSON lacks a value, such as NaN
+	notJSON := errors.Is(err, rpcerr.InvalidArgument) // JSON cannot represent some values, such as NaN
+	if notJSON && !m.Attach && canAttach {
 		m.Attach = true
 		return wire.AppendInputMessage(dst, &m)
 	}
 	return message, err
 }
 
-// itemError adds to e which item is at fault.
+// itemError returns e with the stream's argument position and the index n of the item that caused the error.
 func (in *input) itemError(n int64, e *rpcerr.Error) *rpcerr.Error {
 	if e.Code == rpcerr.InvalidArgument {
 		e = rpcerr.New(e.Code, rpcerr.ExecutedYes, "invalid item %d of args[%d]: %s", n, in.param.Position, e.Message)
@@ -148,8 +157,8 @@ func (in *input) itemError(n int64, e *rpcerr.Error) *rpcerr.Error {
 }
 
 // WriteEnd implements [rpc.InputWriter].
-func (in *input) WriteEnd(ctx context.Context, u string, items int64) {
-	_ = in.write(ctx, wire.AppendInputEnd(nil, wire.InputEnd{U: u, Items: items})) // the call has ended
+func (in *input) WriteEnd(ctx context.Context, id string, items int64) {
+	_ = in.write(ctx, wire.AppendInputEnd(nil, wire.InputEnd{U: id, Items: items})) // fails only if the call has ended
 }
 
 func (in *input) write(ctx context.Context, message []byte) error {
@@ -160,7 +169,8 @@ func (in *input) write(ctx context.Context, message []byte) error {
 	return nil
 }
 
-// Abort implements [rpc.InputWriter]. The attempt then cancels the call at the worker, as it does for its caller.
+// Abort implements [rpc.InputWriter]. It cancels the attempt's context, so the worker is asked to stop just as if the
+// caller had canceled. The call then fails with e.
 func (in *input) Abort(_ string, e *rpcerr.Error) {
 	in.failure.CompareAndSwap(nil, e)
 	in.interrupt()

@@ -23,7 +23,9 @@ func TestCanceledSuspectGivesUpItsTurn(t *testing.T) {
 		g := &group{name: "f", counters: new(observe.Counters), isolation: new(isolation), clock: stoppedClock}
 		only := &Worker{node: &nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}}}
 		g.add(only, workerOffer{WorkerOffer: wire.WorkerOffer{Function: "f"}})
-		newSuspect := func() *guest { return &guest{group: g, call: newCallState(), started: time.Now()} }
+		newSuspect := func() *quarantinedAttempt {
+			return &quarantinedAttempt{group: g, call: newCallState(), started: time.Now()}
+		}
 
 		running := newSuspect()
 		if err := g.isolation.admit(t.Context(), running); err != nil || running.worker != only {
@@ -48,11 +50,11 @@ func TestLongRetryStopsKeepingCallsAway(t *testing.T) {
 		g := &group{name: "f", isolation: new(isolation), clock: stoppedClock}
 		only := new(Worker)
 		g.add(only, workerOffer{})
-		s := &guest{group: g, call: newCallState(), started: time.Now().Add(-time.Second)}
+		s := &quarantinedAttempt{group: g, call: newCallState(), started: time.Now().Add(-time.Second)}
 		if err := g.isolation.admit(t.Context(), s); err != nil {
 			t.Fatal(err)
 		}
-		defer g.isolation.prove(s).Stop()
+		defer g.isolation.startTrustTimer(s).Stop()
 		for _, want := range []bool{true, false} {
 			if testkit.Pass(2 * time.Second); only.isolating.Load() != want {
 				t.Errorf("want calls to avoid the worker: %t", want)

@@ -9,6 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
+// This file has the methods with which the supervisor and the node's status inspect workers, and with which the
+// supervisor deals with a worker that hangs.
+
 // LastReceived returns when the worker last sent anything, such as a reply to a ping.
 func (w *Worker) LastReceived() time.Time { return w.link.LastReceived() }
 
@@ -26,16 +29,19 @@ func (w *Worker) HasServed() bool {
 	return w.served
 }
 
-// LeftAt returns when the worker said that it is stopping, or nil if it has not, or has registered since.
+// LeftAt returns when the worker announced with a GOODBYE that it is stopping. It returns nil if the worker has made no
+// such announcement, or has registered functions again since.
 func (w *Worker) LeftAt() *time.Time { return w.leftAt.Load() }
 
-// SetUnresponsive sets whether new calls prefer the node's other workers to this one.
+// SetUnresponsive sets whether new calls prefer the node's other workers to w. The supervisor sets it for a worker that
+// is silent, and also for a worker that is on standby or has been replaced.
 func (w *Worker) SetUnresponsive(unresponsive bool) { w.routing.SetSuspect(unresponsive) }
 
 // Abort closes the worker's link immediately. Its calls fail with cause, and may have run.
 func (w *Worker) Abort(cause error) { w.link.Abort(cause) }
 
-// Avoided returns the workers that get calls only as probes or as a last resort, each with one function that this applies to.
+// Avoided returns the workers that are unresponsive or ejected for bad health, and so get calls only as probes or as a
+// last resort. Each worker maps to the alphabetically first function for which it is avoided.
 func (p *Pool) Avoided() map[*Worker]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,7 +49,7 @@ func (p *Pool) Avoided() map[*Worker]string {
 	for _, g := range p.groups {
 		g.mu.Lock()
 		for _, m := range g.members {
-			if (slotRequest{}).standing(m) >= route.Ejected {
+			if (slotRequest{}).healthState(m) >= route.Ejected {
 				avoided[m.worker] = min(cmp.Or(avoided[m.worker], g.name), g.name)
 			}
 		}
@@ -52,7 +58,8 @@ func (p *Pool) Avoided() map[*Worker]string {
 	return avoided
 }
 
-// ByFunction returns the workers of each function, once for each of their registrations.
+// ByFunction returns the workers by function name. A worker that offers a function with several sets of locs is listed
+// once for each set.
 func (p *Pool) ByFunction() map[string][]*Worker {
 	p.mu.Lock()
 	defer p.mu.Unlock()

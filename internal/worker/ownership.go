@@ -10,7 +10,11 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// callWhileOwner calls the worker of a slot. It ends a stream whose key moves to another worker of this node.
+// callWhileOwner runs an attempt at the worker of the slot s, and ends a sharded stream if that worker loses its key.
+//
+// Each key of a sharded function is owned by one worker, and can move when workers join or leave the group. A stream
+// that stayed at the old owner could wait forever for calls that now go to the new owner. So the stream gets
+// DrainTimeout to finish, and is then canceled. Calls without a stream or without an owner are not watched.
 func (g *group) callWhileOwner(ctx context.Context, s *slot, call *callState) (codec.Value, *rpcerr.Error) {
 	m := s.member
 	if !call.owned || !call.streams() {
@@ -25,6 +29,7 @@ func (g *group) callWhileOwner(ctx context.Context, s *slot, call *callState) (c
 	ctx, stop := ownership.Watch(ctx, m.worker.node.Config.DrainTimeout)
 	v, err := m.worker.call(ctx, s, call)
 	if moved := stop(); moved != nil {
+		// Discard the outcome: a canceled function may return as if its stream were complete.
 		return codec.Value{}, moved
 	}
 	return v, err
@@ -49,7 +54,7 @@ func (g *group) nextChange() <-chan struct{} {
 	return g.changed
 }
 
-// signalChange closes the channel of nextChange. The caller holds g.mu.
+// signalChange wakes the streams that wait on nextChange. The caller holds g.mu.
 func (g *group) signalChange() {
 	if g.changed != nil {
 		close(g.changed)

@@ -25,30 +25,39 @@ const (
 	maxOfferBytes   = 8 << 20 // per node
 )
 
-// Pool holds all workers of a node, and keeps their functions in its registry. It is safe for
-// concurrent use.
+// Pool holds all workers of a node, and keeps their functions in the node's registry.
+//
+// Workers that offer the same function and locs form a group, which appears in the registry as one function. Every
+// change of offers goes through update, which locks the registry and the pool together, and through publish, which
+// brings a group's registry entry up to date. A Pool is safe for concurrent use.
 type Pool struct {
 	node     *nodestate.State
 	registry *registry.Registry
 	retries  *route.Budgets
 
-	// removing is held from when calls can notice that a worker leaves until routing knows it. It is acquired before
-	// the registry's lock.
+	// removing is write-locked from before calls can notice that a worker is leaving until the registry reflects the
+	// departure. A call that finds no worker waits for this lock before it is routed again; see group.awaitRemovals.
+	// It is acquired before the registry's lock.
 	removing sync.RWMutex
 
 	isolation isolation
 
-	mu         sync.Mutex        // acquired after the registry's lock
-	groups     map[string]*group // by offerID; those with members
-	offerBytes int64             // the sum of their sizes
+	// mu guards the fields below. It is acquired after the registry's lock.
+	mu         sync.Mutex
+	groups     map[string]*group // the groups that have members, by offerID
+	offerBytes int64             // the sum of the groups' sizes
 	signatures signatures
-	workers    map[int]*Worker // by number
+	workers    map[int]*Worker // the connected workers, by Worker.number
 	vacancies  []int           // the numbers of disconnected workers, highest first
-	lost       []Lost          // oldest first
+	lost       []Lost          // the recently lost workers, oldest first
 
-	leaving     map[*Worker]bool        // the workers that finish their last calls, having no offers left
-	successions map[*Worker]*Succession // of the supervised workers
-	restarting  map[*Succession]bool    // those that expect offers back
+	// leaving holds the workers that have no offers left and are finishing their last calls. The disconnect of such a
+	// worker does not count as a crash.
+	leaving map[*Worker]bool
+	// successions maps each supervised worker to the succession of its process.
+	successions map[*Worker]*Succession
+	// restarting holds the successions that expect a restarted process to register offers again.
+	restarting map[*Succession]bool
 }
 
 // NewPool returns an empty pool. Retries on another worker are paid from the node's retry budget.
@@ -105,8 +114,8 @@ func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 	return err
 }
 
-// assignNumber gives a new worker the lowest free number. A replacement thus inherits the keys of its
-// predecessor and takes none from other workers. The caller holds p.mu.
+// assignNumber gives a new worker the lowest free number. Routing keys are assigned by hashing these numbers, so a
+// replacement inherits the keys of its predecessor and takes none from other workers. The caller holds p.mu.
 func (p *Pool) assignNumber(w *Worker) {
 	if w.number != 0 {
 		return
@@ -149,8 +158,11 @@ func (p *Pool) Unregister(w *Worker, offers []wire.WorkerOffer) (gone []wire.Off
 	return p.remove(w, offers, false)
 }
 
-// remove implements Unregister. Only a worker that names its offers and is not exiting retires their shards:
-// every worker that shuts down cleanly removes all of them at once. The caller holds p.removing.
+// remove implements Unregister and Goodbye. The caller holds p.removing.
+//
+// An offer can disappear for two reasons. A worker that names offers and keeps running retires them on purpose. A
+// worker that is exiting only vacates its offers: their shards still exist, and lack a provider. Removing all offers at
+// once, with a nil slice, counts as exiting, because that is what every worker does when it shuts down cleanly.
 func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone []wire.OfferKey) {
 	exits := exiting || offers == nil
 	p.update(func(tx *registry.Tx) {
@@ -168,7 +180,8 @@ func (p *Pool) remove(w *Worker, offers []wire.WorkerOffer, exiting bool) (gone 
 		if exits {
 			tx.MarkVacated(gone)
 		}
-		if len(w.groups) == 0 && w.Busy() && !linkClosed(w) {
+		finishingLastCalls := len(w.groups) == 0 && w.Busy() && !linkClosed(w)
+		if finishingLastCalls {
 			p.leaving[w] = true
 		}
 	})
@@ -188,7 +201,10 @@ func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
 			continue
 		}
 		set, err := registry.LocSet(slices.Concat(o.Locs, w.locs))
-		if g := p.groups[offerID(o.Function, set)]; err == nil && w.groupsByName[o.Function][g] { // invalid locs match nothing
+		if err != nil {
+			continue // invalid locs match nothing
+		}
+		if g := p.groups[offerID(o.Function, set)]; w.groupsByName[o.Function][g] {
 			matches[g] = true
 		}
 	}
@@ -198,14 +214,20 @@ func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
 	return maps.Keys(matches)
 }
 
-// Disconnect withdraws the functions of w, fails its calls, and returns how many there were.
+// Disconnect withdraws the functions of w, fails its pending calls, and returns the number of those calls.
+//
+// The disconnect counts as a crash (see blame) unless it has another explanation: the worker was already leaving, the
+// link was closed on purpose, or the worker rejected a message as too large. In the last case, the largest call gets an
+// error that prevents its retry.
 func (p *Pool) Disconnect(w *Worker, cause error) int {
 	lost := rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "worker disconnected during the call: %w", cause)
 	p.removing.Lock()
 	w.mu.Lock()
 	w.disconnected = lost
-	calls, canceled := w.calls, w.canceled
-	w.calls, w.canceled = nil, nil
+	calls := w.calls
+	canceled := w.canceled
+	w.calls = nil
+	w.canceled = nil
 	w.mu.Unlock()
 	p.remove(w, nil, false) // before the replies, so that no retry picks this worker
 	p.removing.Unlock()
@@ -213,19 +235,22 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 		c.end()
 	}
 	p.releaseNumber(w)
-	tooLarge := ""
-	if closed, ok := errors.AsType[*link.CloseError](cause); ok && closed.Remote && closed.Code == link.StatusTooBig {
-		tooLarge = largestCall(calls)
+
+	tooLargeID := ""
+	if closedAsTooBig(cause) {
+		tooLargeID = largestCall(calls)
 	}
-	var crashed map[string]*rpcerr.Error
-	if left := p.takeLeaving(w); !left && tooLarge == "" && !closedNormally(cause) {
-		crashed = blame(calls, lost)
+	wasLeaving := p.takeLeaving(w)
+	crashed := !wasLeaving && tooLargeID == "" && !closedNormally(cause)
+	var crashErrors map[string]*rpcerr.Error
+	if crashed {
+		crashErrors = blame(calls, lost)
 	}
-	for u, c := range calls {
+	for id, c := range calls {
 		switch {
-		case crashed != nil:
-			c.finish(callReply{err: crashed[u]})
-		case u == tooLarge:
+		case crashed:
+			c.finish(callReply{err: crashErrors[id]})
+		case id == tooLargeID:
 			c.finish(callReply{err: callTooLarge(c.size)})
 		default:
 			c.finish(callReply{err: lost})
@@ -234,7 +259,7 @@ func (p *Pool) Disconnect(w *Worker, cause error) int {
 	return len(calls)
 }
 
-// takeLeaving reports whether a disconnected worker had given up its offers in good order, and forgets that.
+// takeLeaving removes w from p.leaving, and reports whether w was there.
 func (p *Pool) takeLeaving(w *Worker) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -251,6 +276,12 @@ func linkClosed(w *Worker) bool {
 	default:
 		return false
 	}
+}
+
+// closedAsTooBig reports whether the worker has closed its link because a message was too large for it.
+func closedAsTooBig(cause error) bool {
+	closed, ok := errors.AsType[*link.CloseError](cause)
+	return ok && closed.Remote && closed.Code == link.StatusTooBig
 }
 
 // closedNormally reports whether either end has closed a link on purpose.
@@ -272,7 +303,8 @@ func (p *Pool) Count() int {
 	return n
 }
 
-// update runs f with the registry and the pool locked.
+// update runs f with the registry and the pool locked. Because f may change offers and members, update then fits the
+// signatures into the catalog, and lets the calls that wait in the isolation look for a worker again.
 func (p *Pool) update(f func(*registry.Tx)) {
 	var hidden []string
 	p.registry.Update(func(tx *registry.Tx) {
@@ -288,12 +320,15 @@ func (p *Pool) update(f func(*registry.Tx)) {
 }
 
 // capacity returns the bytes that workers' offers may take. The node's catalog travels in one message, and peers
-// usually have the same size limit. Half of it is left for Go functions.
+// usually have the same size limit. Half of the message is left for Go functions.
 func (p *Pool) capacity() int64 { return min(maxOfferBytes, p.node.Config.MaxMessageBytes/2) }
 
-// checkOffers checks offers for conflicts and against the limits. The caller holds p.mu.
+// checkOffers returns an error if an offer has the same name and locs as one of the node's Go functions, or if
+// registering the offers would exceed a limit. The caller holds p.mu.
 func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rpcerr.Error {
-	perWorker, newOffers, newLocs, size := len(w.groups), 0, 0, p.offerBytes
+	perWorker := len(w.groups)
+	size := p.offerBytes
+	var newOffers, newLocs int
 	for _, o := range offers {
 		if tx.Get(o.Function, o.Locs) == nil {
 			newOffers++
@@ -323,8 +358,8 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rp
 	)
 }
 
-// publish updates a group's offer in the registry. Calls may be using the old offer, so it is replaced,
-// not modified.
+// publish updates a group's function in the registry, or removes both if the group has no members. Calls may be using
+// the old function, so it is replaced, not modified. The caller holds p.mu.
 func (p *Pool) publish(tx *registry.Tx, g *group) {
 	defer tx.SetSlots(g.name, g.locs, g.slots())
 	before := tx.Get(g.name, g.locs)
@@ -332,8 +367,7 @@ func (p *Pool) publish(tx *registry.Tx, g *group) {
 	if d := o.Declared; d != nil && g.hidesSignature {
 		o.Declared = &registry.Declaration{Schemas: d.Schemas, Stream: d.Stream}
 	}
-	if before != nil && !empty && before.Doc == o.Doc && before.Idempotent == o.Idempotent && before.Sharded == o.Sharded &&
-		reflect.DeepEqual(before.Declared, o.Declared) {
+	if before != nil && !empty && hasOptions(before, &o) {
 		return
 	}
 	var fn *registry.Function
@@ -345,6 +379,14 @@ func (p *Pool) publish(tx *registry.Tx, g *group) {
 	}
 	p.signatures.replace(g, before, fn)
 	tx.Set(g.name, g.locs, fn)
+}
+
+// hasOptions reports whether fn already has all the options that workers can set.
+func hasOptions(fn *registry.Function, o *registry.Options) bool {
+	return fn.Doc == o.Doc &&
+		fn.Idempotent == o.Idempotent &&
+		fn.Sharded == o.Sharded &&
+		reflect.DeepEqual(fn.Declared, o.Declared)
 }
 
 // checkLimit returns an error if n exceeds limit.

@@ -12,19 +12,23 @@ import (
 	"strings"
 )
 
-// maxSchemaDepth limits the nesting of a schema, including its references.
+// maxSchemaDepth limits the nesting of a schema, including its references. A deeper part is replaced by {}, which
+// allows any value.
 const maxSchemaDepth = 32
 
 var errSchemaSize = errors.New("it is too large once its references are resolved")
 
-// A schemaCleaner rewrites a worker's JSON Schemas into the form that nodes generate for Go types, so that
-// whatever reads a description needs no other. The result has no references and no unknown keywords, and
-// each keyword has the right type.
+// A schemaCleaner rewrites a worker's JSON Schemas into the form that nodes generate for Go types, so that tools that
+// read function descriptions need to understand only that form. A clean schema has its references ("$ref") inlined, has
+// no unknown keywords, and has a value of the right type for each keyword.
+//
+// Inlining can make a small schema grow exponentially, so the cleaner charges its output to a budget, and fails when
+// the budget runs out.
 type schemaCleaner struct {
 	budget int // bytes that the results may still take, roughly
 
-	root      any      // of the current schema
-	resolving []string // the references being resolved
+	root      any      // the decoded schema being cleaned, in which references are looked up
+	resolving []string // the references being resolved, to detect cycles
 }
 
 // clean returns the clean form of a schema.
@@ -34,21 +38,26 @@ func (c *schemaCleaner) clean(schema json.RawMessage) (json.RawMessage, error) {
 	if err := d.Decode(&c.root); err != nil {
 		return nil, err
 	}
-	tree, err := c.schema(c.root, 0)
-	if c.root = nil; err != nil {
+	tree, err := c.cleanSubschema(c.root, 0)
+	c.root = nil
+	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(tree)
 }
 
+// spend charges bytes to the budget, and fails if the budget is exceeded.
 func (c *schemaCleaner) spend(bytes int) error {
-	if c.budget -= bytes; c.budget < 0 {
+	c.budget -= bytes
+	if c.budget < 0 {
 		return errSchemaSize
 	}
 	return nil
 }
 
-func (c *schemaCleaner) schema(x any, depth int) (any, error) {
+// cleanSubschema returns the clean form of the decoded schema x. The keywords of x override those of a schema that x
+// refers to.
+func (c *schemaCleaner) cleanSubschema(x any, depth int) (any, error) {
 	in, isObject := x.(map[string]any)
 	if err := c.spend(len("{}") + len(in)); err != nil {
 		return nil, err
@@ -61,14 +70,15 @@ func (c *schemaCleaner) schema(x any, depth int) (any, error) {
 	case depth > maxSchemaDepth:
 		return map[string]any{}, nil
 	}
-	out, err := c.base(in, depth)
+	out, err := c.resolveRef(in, depth)
 	for _, keyword := range slices.Sorted(maps.Keys(in)) {
 		if err != nil {
 			break
 		}
-		err = c.keyword(out, keyword, in[keyword], depth+1)
+		err = c.addKeyword(out, keyword, in[keyword], depth+1)
 	}
-	if all, _ := out["allOf"].([]any); len(all) == 1 { // how older generators add a default to a reference
+	// Flatten an "allOf" with a single schema. Older generators use that form to add a default to a reference.
+	if all, _ := out["allOf"].([]any); len(all) == 1 {
 		if only, ok := all[0].(map[string]any); ok {
 			delete(out, "allOf")
 			maps.Copy(only, out)
@@ -78,13 +88,18 @@ func (c *schemaCleaner) schema(x any, depth int) (any, error) {
 	return out, err
 }
 
-// base returns the keywords of the schema that in refers to, if any. A reference to an enclosing schema or
-// to another document allows any value, as does a recursive Go type within itself.
-func (c *schemaCleaner) base(in map[string]any, depth int) (map[string]any, error) {
+// resolveRef returns the clean keywords of the schema that in["$ref"] points to. The result is empty, and so allows any
+// value, if there is no reference, or if the reference is recursive or points to another document. The schemas of
+// recursive Go types are cut off in the same way.
+func (c *schemaCleaner) resolveRef(in map[string]any, depth int) (map[string]any, error) {
 	out := make(map[string]any)
 	ref, _ := in["$ref"].(string)
-	if err := c.spend(len(ref)); err != nil || !strings.HasPrefix(ref, "#/") || slices.Contains(c.resolving, ref) {
+	if err := c.spend(len(ref)); err != nil {
 		return out, err
+	}
+	isLocal := strings.HasPrefix(ref, "#/")
+	if !isLocal || slices.Contains(c.resolving, ref) {
+		return out, nil
 	}
 	target := c.root
 	for step := range strings.SplitSeq(ref[len("#/"):], "/") {
@@ -98,7 +113,7 @@ func (c *schemaCleaner) base(in map[string]any, depth int) (map[string]any, erro
 		return nil, fmt.Errorf("reference %.100q does not resolve", ref)
 	}
 	c.resolving = append(c.resolving, ref)
-	resolved, err := c.schema(target, depth+1)
+	resolved, err := c.cleanSubschema(target, depth+1)
 	c.resolving = c.resolving[:len(c.resolving)-1]
 	if keywords, ok := resolved.(map[string]any); ok {
 		out = keywords
@@ -106,44 +121,48 @@ func (c *schemaCleaner) base(in map[string]any, depth int) (map[string]any, erro
 	return out, err
 }
 
+// pointerUnescaper decodes one step of a JSON Pointer.
 var pointerUnescaper = strings.NewReplacer("~0", "~", "~1", "/")
 
-// keyword adds one keyword to out, unless it is unknown.
-func (c *schemaCleaner) keyword(out map[string]any, name string, value any, depth int) (err error) {
+// addKeyword cleans the value of one keyword and adds it to out. An unknown keyword is dropped, and a known keyword
+// with an invalid value is an error.
+func (c *schemaCleaner) addKeyword(out map[string]any, name string, value any, depth int) (err error) {
 	list, isList := value.([]any)
 	if name == "items" && isList { // a tuple, before draft 2020-12
 		name = "prefixItems"
 	}
 	switch name {
 	case "items", "additionalProperties", "propertyNames", "not":
-		out[name], err = c.schema(value, depth)
+		out[name], err = c.cleanSubschema(value, depth)
 	case "anyOf", "oneOf", "allOf", "prefixItems":
 		if !isList {
 			return invalidKeyword(name)
 		}
 		schemas := make([]any, len(list))
 		for i := 0; i < len(list) && err == nil; i++ {
-			schemas[i], err = c.schema(list[i], depth)
+			schemas[i], err = c.cleanSubschema(list[i], depth)
 		}
 		if len(schemas) > 0 {
 			out[name] = schemas
 		}
 	case "properties":
-		out[name], err = c.properties(value, depth)
+		out[name], err = c.cleanProperties(value, depth)
 	default:
 		valid, known := checkKeyword(name, value)
 		if !known {
 			return nil
-		} else if !valid {
+		}
+		if !valid {
 			return invalidKeyword(name)
 		}
-		text, _ := json.Marshal(value) // it was decoded from JSON
-		out[name], err = value, c.spend(len(name)+len(text))
+		text, _ := json.Marshal(value) // cannot fail, because value was decoded from JSON
+		out[name] = value
+		err = c.spend(len(name) + len(text))
 	}
 	return err
 }
 
-func (c *schemaCleaner) properties(value any, depth int) (map[string]any, error) {
+func (c *schemaCleaner) cleanProperties(value any, depth int) (map[string]any, error) {
 	in, ok := value.(map[string]any)
 	if !ok {
 		return nil, invalidKeyword("properties")
@@ -152,7 +171,7 @@ func (c *schemaCleaner) properties(value any, depth int) (map[string]any, error)
 	for name, schema := range in {
 		err := c.spend(len(name))
 		if err == nil {
-			out[name], err = c.schema(schema, depth)
+			out[name], err = c.cleanSubschema(schema, depth)
 		}
 		if err != nil {
 			return nil, err
@@ -175,7 +194,7 @@ func checkKeyword(name string, value any) (valid, known bool) {
 	case "title", "description", "format", "pattern", "contentEncoding", "contentMediaType":
 		valid = isString(value)
 	case "type":
-		valid = isTypeName(value) || len(list) > 0 && all(list, isTypeName)
+		valid = isTypeName(value) || (len(list) > 0 && all(list, isTypeName))
 	case "required":
 		valid = isList && all(list, isString)
 	case "uniqueItems", "deprecated":

@@ -7,18 +7,24 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A call holds a slot at a worker from before it is sent until after it has ended. This file handles both
-// margins: a worker that is leaving must wait for calls that are about to be sent, and a canceled call may
-// still be running.
+// A call holds a slot, its reservation at a worker, for longer than it awaits a response. This file handles the time
+// before and after:
+//
+//   - Before a call is sent, the worker does not know of it. A worker that is leaving may disconnect as soon as its
+//     GOODBYE is confirmed, so the confirmation must wait for such calls. Each call gets a ticket, a sequence number,
+//     with its slot, and AfterSent waits for the tickets issued so far.
+//   - After a call is canceled, its function may still be running. The call keeps its slot until the worker reports
+//     that the function has stopped; see Worker.cancel.
 
-// maxWaiters limits the callbacks of AfterSent. Further ones run at once, because the worker is not reading.
+// maxWaiters limits the pending callbacks of AfterSent. So many accumulate only if the worker is not reading, and
+// further callbacks then run at once.
 const maxWaiters = 1 << 10
 
-// A sendWaiter waits for the calls that had a slot when it was created.
+// A sendWaiter is a pending callback of AfterSent.
 type sendWaiter struct {
-	last   uint64 // the ticket of the newest of them
-	unsent int
-	done   func()
+	lastTicket uint64 // the newest ticket when AfterSent was called
+	unsent     int    // the number of calls up to lastTicket that have not been sent yet
+	done       func()
 }
 
 // expectCall records that a call has been given a slot. Its ticket must be passed to callSent.
@@ -30,14 +36,16 @@ func (w *Worker) expectCall() (ticket uint64) {
 	return w.lastTicket
 }
 
-// callSent records that a call has been sent, so that no message can overtake it, or never will be.
+// callSent records that the call with the given ticket either has been sent, so that no later message can overtake it,
+// or will never be sent. It runs the callbacks that were waiting only for this call.
 func (w *Worker) callSent(ticket uint64) {
 	var ready []func()
 	w.mu.Lock()
 	w.unsent--
 	w.waiters = slices.DeleteFunc(w.waiters, func(waiter *sendWaiter) bool {
-		if ticket <= waiter.last {
-			if waiter.unsent--; waiter.unsent == 0 {
+		if ticket <= waiter.lastTicket {
+			waiter.unsent--
+			if waiter.unsent == 0 {
 				ready = append(ready, waiter.done)
 			}
 		}
@@ -55,7 +63,7 @@ func (w *Worker) AfterSent(done func()) {
 	w.mu.Lock()
 	wait := w.unsent > 0 && len(w.waiters) < maxWaiters
 	if wait {
-		w.waiters = append(w.waiters, &sendWaiter{w.lastTicket, w.unsent, done})
+		w.waiters = append(w.waiters, &sendWaiter{lastTicket: w.lastTicket, unsent: w.unsent, done: done})
 	}
 	w.mu.Unlock()
 	if !wait {
@@ -63,7 +71,8 @@ func (w *Worker) AfterSent(done func()) {
 	}
 }
 
-// Awaited reports whether a caller waits for the worker. After [Pool.Unregister], false is final.
+// Awaited reports whether any caller waits for the worker. Once [Pool.Unregister] has removed all offers, no new call
+// can arrive, so a false result stays false.
 func (w *Worker) Awaited() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,10 +81,10 @@ func (w *Worker) Awaited() bool {
 
 // A canceledCall may still be running at its worker.
 type canceledCall struct {
-	member *member   // whose slot it holds, or nil
-	limit  int       // the number of that member's slots
-	since  time.Time // when it was canceled
-	ended  func()    // see [registry.ExternalCall.Linger]
+	member *member   // the member whose slot the call holds; nil if the function has no concurrency limit
+	limit  int       // the member's concurrency limit
+	since  time.Time // when the call was canceled
+	ended  func()    // reports that the function has stopped; see [registry.ExternalCall.Linger]
 }
 
 func (c canceledCall) end() {
@@ -85,42 +94,47 @@ func (c canceledCall) end() {
 	}
 }
 
-// cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer
-// pending. If the worker will say when the function has stopped, the call counts as running until then. With a
-// concurrency limit, cancel also takes over its slot, so that other calls do not wait behind it.
-func (w *Worker) cancel(u string, s *slot, call *callState) bool {
+// cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer pending.
+//
+// If the worker has promised to respond to canceled calls, the call counts as running until that response arrives. If
+// the function also has a concurrency limit, the call keeps its slot until then. Otherwise the next call would be sent
+// to a worker that is still occupied, and wait there.
+func (w *Worker) cancel(id string, s *slot, call *callState) bool {
 	w.mu.Lock()
-	_, pending := w.calls[u]
-	delete(w.calls, u)
+	_, pending := w.calls[id]
+	delete(w.calls, id)
 	limited := s.offer.MaxConcurrent > 0
+	// Slots bound the canceled calls of a limited function. For other functions, the per-link limit does.
 	keep := pending && w.answersCanceled.Load() && (limited || len(w.canceled) < w.node.Config.MaxInFlightPerLink)
 	if keep {
 		c := canceledCall{limit: s.offer.MaxConcurrent, since: time.Now(), ended: call.Linger()}
 		if limited {
-			c.member, s.kept = s.member, true
+			c.member = s.member
+			s.kept = true
 		}
-		w.canceled[u] = c
+		w.canceled[id] = c
 	}
 	w.mu.Unlock()
 	if !pending {
 		return false
 	}
-	if !w.sendCancel(u) {
-		w.EndCanceled(u)
+	if sent := w.sendCancel(id); !sent {
+		w.EndCanceled(id)
 	}
 	return true
 }
 
-// sendCancel reports false if the queue is full. The worker is then not reading, and the call keeps running.
-func (w *Worker) sendCancel(u string) bool {
-	return w.link.TrySend(w.kind, wire.AppendCancel(nil, u)) == nil
+// sendCancel asks the worker to stop a call, without blocking. It reports false if the link's send queue is full. The
+// worker is then not reading, and the call keeps running.
+func (w *Worker) sendCancel(id string) bool {
+	return w.link.TrySend(w.kind, wire.AppendCancel(nil, id)) == nil
 }
 
 // EndCanceled records that a canceled call has stopped.
-func (w *Worker) EndCanceled(u string) {
+func (w *Worker) EndCanceled(id string) {
 	w.mu.Lock()
-	c, ok := w.canceled[u]
-	delete(w.canceled, u)
+	c, ok := w.canceled[id]
+	delete(w.canceled, id)
 	w.mu.Unlock()
 	if ok {
 		c.end()

@@ -10,18 +10,23 @@ import (
 // settleTime is how long after its last HELLO a restarted worker is taken to have registered all its functions.
 const settleTime = time.Second
 
-// A Succession is the workers of a supervised process, across its restarts. When one of them exits, the node expects its
-// offers back, so that their calls wait or are unavailable. That lasts until a successor has been registered for
-// settleTime, whichever functions it has. It is safe for concurrent use.
+// A Succession tracks the workers of one supervised process across its restarts.
+//
+// When a supervised worker exits, its functions are probably about to return. The succession therefore lists them in
+// the registry as expected, so that their calls wait or fail as unavailable, instead of failing as not found. The
+// expectation ends once a successor has been registered for settleTime, even if the successor lacks some of the
+// functions: the new version may have dropped them. The expectation also ends with End.
+//
+// A Succession is safe for concurrent use.
 type Succession struct {
 	pool *Pool
 
 	// Guarded by Pool.mu.
-	workers  map[*Worker]bool  // those that have registered and not exited
-	expected map[string]*group // by offerID; only their names and locs matter
-	exitedAt time.Time
-	settling *time.Timer // runs while there are both workers and expected offers; otherwise nil
-	ended    bool
+	workers  map[*Worker]bool  // the workers that have registered and not exited
+	expected map[string]*group // the offers expected to return, by offerID; only names and locs are used
+	exitedAt time.Time         // when a worker with offers last exited
+	settling *time.Timer       // the settleTime timer; nil unless there are both workers and expected offers
+	ended    bool              // End has been called
 }
 
 // NewSuccession returns a succession without workers. The caller must End it.
@@ -29,7 +34,8 @@ func (p *Pool) NewSuccession() *Succession {
 	return &Succession{pool: p, workers: make(map[*Worker]bool), expected: make(map[string]*group)}
 }
 
-// Add records that w has registered functions. It must be called after each HELLO, before the worker's next message is read.
+// Add records that w has registered functions. It must be called after each HELLO, before the worker's next message is
+// read.
 func (s *Succession) Add(w *Worker) {
 	p := s.pool
 	p.mu.Lock()
@@ -53,11 +59,13 @@ func (s *Succession) End() {
 	})
 }
 
-// exit expects the offers of w back, before they are removed. The caller holds Pool.mu.
+// exit records that w is exiting, and that its offers are expected to return. It must be called before the offers are
+// removed. The caller holds Pool.mu.
 func (s *Succession) exit(tx *registry.Tx, w *Worker) {
 	delete(s.workers, w)
 	delete(s.pool.successions, w)
-	if len(s.expected)+len(w.groups) > 2*maxWorkerOffers { // a crash loop may register new names each time
+	if len(s.expected)+len(w.groups) > 2*maxWorkerOffers {
+		// Bound the memory: a process in a crash loop may register new names each time.
 		clear(s.expected)
 	}
 	for g := range w.groups {
@@ -71,7 +79,8 @@ func (s *Succession) exit(tx *registry.Tx, w *Worker) {
 	s.resetTimer()
 }
 
-// resetTimer starts settleTime again, or stops it. The caller holds Pool.mu.
+// resetTimer stops the settling timer, and starts a new one if a worker is registered while offers are expected. The
+// caller holds Pool.mu.
 func (s *Succession) resetTimer() {
 	if s.settling != nil {
 		s.settling.Stop()
@@ -83,7 +92,7 @@ func (s *Succession) resetTimer() {
 	var timer *time.Timer
 	timer = time.AfterFunc(settleTime, func() {
 		s.pool.update(func(tx *registry.Tx) {
-			if s.settling == timer { // otherwise it was stopped too late
+			if s.settling == timer { // otherwise resetTimer ran after this timer had fired
 				s.forget(tx)
 			}
 		})
@@ -101,7 +110,8 @@ func (s *Succession) forget(tx *registry.Tx) {
 	}
 }
 
-// publishRestart tells the registry what all successions expect. The caller holds p.mu.
+// publishRestart gives the registry the expected offers of all successions, with the time of the latest exit. The
+// caller holds p.mu.
 func (p *Pool) publishRestart(tx *registry.Tx) {
 	if len(p.restarting) == 0 {
 		tx.SetRestart(nil)
