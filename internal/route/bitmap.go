@@ -23,9 +23,10 @@ type word struct {
 	bits uint64
 }
 
-// A bitmap is a sparse set of slots. The zero value is empty.
+// A bitmap is a sparse set of slots. Slots are divided into pages of 64, and only pages with a member take memory. For
+// example, {1, 130} is two words: bit 1 of page 0, and bit 2 of page 2. The zero value is empty.
 type bitmap struct {
-	words []word // ascending by page; none is empty
+	words []word // the nonempty words, in ascending order of pages
 	count int
 }
 
@@ -51,7 +52,8 @@ func (b *bitmap) remove(s Slot) {
 
 func (b *bitmap) clone() bitmap { return bitmap{slices.Clone(b.words), b.count} }
 
-// searchWords returns the index of the first word at or after a page. slices.BinarySearchFunc takes three times as long.
+// searchWords returns the index of the first word at or after a page. slices.BinarySearchFunc takes three times as
+// long.
 func searchWords(words []word, page uint64) int {
 	low, high := 0, len(words)
 	for low < high {
@@ -116,7 +118,7 @@ func intersect(cursors []cursor, page uint64) (bits, next uint64) {
 }
 
 // intersectMost is like intersect, but lets a slot be absent from up to slack of the bitmaps. It returns every slot if
-// slack is too large to be worth counting.
+// slack is too large to be worth counting, so the caller must check each result.
 func intersectMost(cursors []cursor, page uint64, slack int) (bits, next uint64) {
 	if slack == 0 {
 		return intersect(cursors, page)

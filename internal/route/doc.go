@@ -26,6 +26,13 @@
 // next fewest extra locs become the candidates. [Target.Full] tells the caller of Choose
 // whether to look for another.
 //
+// A target's number of extra locs is its rank, and a target of a worse rank is a standby. A preferred target is one
+// that a call has a reason to use, such as the holder of its inputs. A call's alternative is another target that could
+// have run it, with which the health policy compares the outcome. A target that does clearly worse is ejected.
+//
+// Read target.go first, then choose.go and load.go for the choice, and call.go for what is learned from a call.
+// table.go, group.go and index.go store the offers. docs/internals/load.md explains the policy.
+//
 // # Lookup
 //
 // An [Index] implements matching, for the table, for a node's own offers and for those

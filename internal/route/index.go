@@ -12,22 +12,26 @@ import (
 // would take more memory than the offer.
 const maxUnindexed = 8
 
-// An Index finds the offers of one function by their locs. It keeps a bitmap of entries per loc, so a query skips to the
-// entries that have its rarest loc, and rules out 64 at a time if all its locs are common.
+// An Index finds the offers of one function by their locs. It keeps a bitmap of entries per loc, so a query skips to
+// the entries that have its rarest loc, and rules out 64 at a time if all its locs are common.
+//
+// An entry's rank for a query is its number of extra locs, and lower is better. For the query [gpu], the entry [gpu]
+// has rank 0, [eu gpu] has rank 1, and [eu] does not match. Entries are grouped by their number of locs, so that a
+// search for the best rank can stop early. scan.go has the search.
 //
 // The zero value is empty. Any number of readers may use it while nothing modifies it.
 type Index[V any] struct {
-	sizes []sizeClass[V]     // ascending by size; none is empty
-	byLoc map[string]*bitmap // nil until there are more than maxUnindexed entries
+	sizes []sizeClass[V]     // the nonempty size classes, smallest first
+	byLoc map[string]*bitmap // the entries with each loc; nil until there are more than maxUnindexed entries
 	count int
-	next  Slot
+	next  Slot // the slot of the next entry; slots are never reused
 }
 
 // A sizeClass holds the entries with the same number of locs.
 type sizeClass[V any] struct {
 	size    int
 	slots   bitmap
-	entries [][]entry[V] // for each word of slots, in the order of its bits
+	entries [][]entry[V] // entries[i] holds the entries of slots.words[i], in the order of its bits
 }
 
 type entry[V any] struct {
@@ -69,6 +73,7 @@ func (ix *Index[V]) Add(locs []string, value V) Slot {
 	return slot
 }
 
+// post adds slot to the bitmap of each of locs.
 func (ix *Index[V]) post(locs []string, slot Slot) {
 	for _, loc := range locs {
 		b := ix.byLoc[loc]
@@ -130,6 +135,7 @@ func (ix *Index[V]) Clone() *Index[V] {
 	return clone
 }
 
+// entries yields each entry with its slot, in index order; see All.
 func (ix *Index[V]) entries() iter.Seq2[Slot, *entry[V]] {
 	return func(yield func(Slot, *entry[V]) bool) {
 		for _, class := range ix.sizes {
@@ -156,8 +162,8 @@ func (ix *Index[V]) All() iter.Seq[V] {
 	}
 }
 
-// Matches yields the entries that have all of locs, in index order. Every entry implicitly has the resources, which must
-// be sorted.
+// Matches yields the entries that have all of locs, in index order. Every entry implicitly has the resources, which
+// must be sorted.
 func (ix *Index[V]) Matches(locs, resources []string) iter.Seq[V] {
 	return func(yield func(V) bool) {
 		ix.scan(&filter{locs: locs, resources: resources}, anyRank, func(value V, _ int) int { return continueIf(yield(value)) })
@@ -187,7 +193,8 @@ func (ix *Index[V]) best(f *filter, maxRank int) (best V, lowest int) {
 	return best, lowest
 }
 
-// Bounds on ranks.
+// The visitor of a scan returns the highest rank that it still wants. anyRank asks for every further match, and noRank
+// ends the scan. noRank is also the rank of an entry that does not match.
 const (
 	anyRank = math.MaxInt
 	noRank  = -1

@@ -61,12 +61,13 @@ type histogram struct {
 }
 
 const (
-	bucketUnit = 256 // ns: all durations below four units share a bucket
+	bucketUnit = 256 // the unit in nanoseconds; all durations below four units share a bucket
 	decayAfter = 128 // samples at which all counts are halved
-	minSamples = 20  // needed for a 95th percentile
+	minSamples = 20  // samples needed for a 95th percentile
 )
 
-// bucket returns the index of the bucket of a duration.
+// bucket returns the index of the bucket of a duration. The highest set bit selects the doubling (octave), and the next
+// two bits select one of its four buckets.
 func bucket(d time.Duration) int {
 	v := max(uint64(max(d, 0))/bucketUnit, 4)
 	octave := bits.Len64(v) - 3
@@ -81,7 +82,11 @@ func bucketEnd(i int) time.Duration {
 // add records a sample.
 func (h *histogram) add(d time.Duration) {
 	h.buckets[bucket(d)].Add(1)
-	if h.total.Add(1) >= decayAfter && h.decayMu.TryLock() {
+	total := h.total.Add(1)
+	if total < decayAfter {
+		return
+	}
+	if h.decayMu.TryLock() { // otherwise another goroutine is already halving the counts
 		defer h.decayMu.Unlock()
 		h.decay()
 	}
@@ -106,7 +111,8 @@ func (h *histogram) p95() time.Duration {
 	}
 	rest := total / 20 // samples allowed above the result
 	for i := len(h.buckets) - 1; i > 0; i-- {
-		if rest -= int64(h.buckets[i].Load()); rest < 0 {
+		rest -= int64(h.buckets[i].Load())
+		if rest < 0 {
 			return bucketEnd(i)
 		}
 	}

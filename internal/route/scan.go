@@ -2,13 +2,22 @@ package route
 
 import "math/bits"
 
+// A scan goes through an Index from the entries with the fewest locs to those with the most, one page of 64 slots at a
+// time. It intersects the bitmaps of the wanted locs to find the page's candidates, and computes the exact rank only
+// for those. The visitor lowers maxRank as it finds matches. The scan ends once the floor, the best rank that entries
+// of the current size can have, exceeds maxRank.
+
 // A filter selects and ranks the entries of an [Index]. This is the matching rule: an entry matches if its locs and the
 // resources cover the wanted locs, and its rank is its number of extra locs.
 type filter struct {
-	locs      []string
-	resources []string // sorted
-	within    *bitmap  // if not nil, only these entries match; the index must have bitmaps
-	partial   bool     // every entry matches, and its rank is the number of locs that it lacks; locs must be unique
+	// locs are the wanted locs.
+	locs []string
+	// resources are locs that every entry is taken to have. They must be sorted.
+	resources []string
+	// within, if not nil, restricts the scan to these entries. It works only once Index.byLoc exists.
+	within *bitmap
+	// partial makes every entry match, ranked by the number of wanted locs that it lacks. locs must then be unique.
+	partial bool
 }
 
 // rank returns the rank of an entry with the offered locs, or noRank if it does not match.
@@ -30,13 +39,13 @@ func (f *filter) floor(size, hits int) int {
 	return size - hits
 }
 
-// requires reports whether only entries that have a wanted loc themselves can match.
+// requires reports whether an entry must have the wanted loc among its own locs in order to match.
 func (f *filter) requires(loc string) bool { return !f.partial && !contains(f.resources, loc) }
 
 // A plan holds the bitmaps that decide a scan. If the index has none, every entry is a candidate.
 type plan struct {
-	required []cursor // a match is in all of them
-	optional []cursor // each that a match is absent from raises its rank by one
+	required []cursor // a match must be in every required bitmap
+	optional []cursor // a match's rank rises by one for each optional bitmap that lacks it
 	hits     int      // the most wanted locs that an entry can have
 }
 
@@ -53,7 +62,7 @@ func (ix *Index[V]) scan(f *filter, maxRank int, visit func(value V, rank int) i
 		switch b := ix.byLoc[loc]; {
 		case b == nil && f.requires(loc):
 			return
-		case b == nil:
+		case b == nil: // no entry has this optional loc, so it cannot tell entries apart
 		case f.requires(loc):
 			required = append(required, cursor{words: b.words})
 		default:
@@ -67,6 +76,7 @@ func (ix *Index[V]) scan(f *filter, maxRank int, visit func(value V, rank int) i
 	ix.scanSizes(f, &plan{required, optional, hits}, maxRank, visit)
 }
 
+// scanSizes scans the size classes in ascending order, until no larger entry can have a rank within maxRank.
 func (ix *Index[V]) scanSizes(f *filter, p *plan, maxRank int, visit func(V, int) int) {
 	for i := range ix.sizes {
 		class := &ix.sizes[i]
@@ -84,7 +94,8 @@ func (c *sizeClass[V]) scan(f *filter, p *plan, maxRank int, visit func(V, int) 
 	words := c.slots.words
 	for i := 0; i < len(words); {
 		w := words[i]
-		candidates, next := p.candidates(w.page, min(maxRank, floor+len(p.optional))-floor)
+		slack := min(maxRank, floor+len(p.optional)) - floor // how many optional locs an entry may lack
+		candidates, next := p.candidates(w.page, slack)
 		for candidates &= w.bits; candidates != 0; candidates &= candidates - 1 {
 			e := &c.entries[i][w.position(1<<bits.TrailingZeros64(candidates))]
 			if rank := f.rank(e.locs); rank != noRank && rank <= maxRank {
@@ -113,6 +124,7 @@ func (p *plan) candidates(page uint64, slack int) (slots, next uint64) {
 	return slots & most, max(next, following)
 }
 
+// rewind moves all cursors back to the first page, for the next size class.
 func (p *plan) rewind() {
 	for i := range p.required {
 		p.required[i].at = 0

@@ -11,18 +11,24 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// Shape is a compact summary of a signature. It distinguishes signatures and detects most
-// argument mismatches. The zero value is an unknown signature. It is sized to fill the
-// rest of a [Target]'s cache line.
+// Shape is a compact summary of a signature. When the providers of a function have different signatures, as during an
+// upgrade, routing uses shapes to skip the targets that are certain to reject a call's arguments.
+//
+// The zero value is an unknown signature, which accepts anything. A Shape is sized to fill the rest of a [Target]'s
+// cache line.
 type Shape struct {
-	form     uint8               // the flags below, and the number of parameters
-	kinds    [maxKinds / 2]uint8 // four bits for each of the first parameters
-	checksum [3]uint8            // of the text and the fingerprint, since different signatures may have the same kinds; see WithNames
+	// form holds the number of parameters and the flags below.
+	form uint8
+	// kinds holds the kind of each of the first maxKinds parameters, in four bits each.
+	kinds [maxKinds / 2]uint8
+	// checksum is a hash of the signature's text and fingerprint, which tells apart signatures with the same kinds. See
+	// also WithNames.
+	checksum [3]uint8
 }
 
 // Bits of Shape.form.
 const (
-	formParams   = 1<<5 - 1 // the kinds of functions with more parameters are unknown
+	formParams   = 1<<5 - 1 // the mask of the parameter count; a function with more parameters is not formKnown
 	formKnown    = 1 << 5
 	formVariadic = 1 << 6
 	formExact    = 1 << 7
@@ -32,11 +38,11 @@ const (
 // unknown for workers, and for nodes that send no fingerprint.
 func (s Shape) Exact() bool { return s.form&formExact != 0 }
 
-// checksumNamed is the bit of Shape.checksum[0] that says that the parameters have names.
+// checksumNamed is the bit of Shape.checksum[0] that is set if the parameters have names.
 const checksumNamed = 1
 
 // WithNames returns s for a function with the given [wire.Offer.Names]. The hash replaces the last byte of the
-// checksum, because a Target has no room for another.
+// checksum, because a Target has no space for another byte.
 func (s Shape) WithNames(hash uint8) Shape {
 	if hash != 0 {
 		s.checksum[0] |= checksumNamed
@@ -73,7 +79,7 @@ const (
 	kindArray
 	kindObject
 	kindAny    // accepts several kinds, but not keyword arguments
-	kindInput  // an input stream; as a parameter it also accepts other kinds, like those below
+	kindInput  // an input stream; parameters of this and the following kinds accept any argument
 	kindChunks // a parameter of type iter.Seq2[[]byte, error]
 	kindReader // a parameter of type io.Reader
 )
@@ -82,7 +88,8 @@ const (
 // "(string, ...int) bool".
 func ShapeOf(signature string, fingerprint uint32) Shape {
 	params, ok := parameters(signature)
-	if !ok || signature == workerSignature && fingerprint == 0 {
+	isWorker := signature == workerSignature && fingerprint == 0
+	if !ok || isWorker {
 		return Shape{}
 	}
 	sum := mix(hashOf(signature) ^ uint64(fingerprint))
@@ -111,7 +118,9 @@ func parameters(signature string) (list []string, ok bool) {
 	if !strings.HasPrefix(signature, "(") {
 		return nil, false
 	}
-	depth, begin, quoted := 0, 1, false
+	depth := 0 // the number of open brackets
+	begin := 1 // where the current parameter starts
+	quoted := false
 	for i := 0; i < len(signature); i++ {
 		switch c := signature[i]; {
 		case quoted && c == '\\':
@@ -125,7 +134,8 @@ func parameters(signature string) (list []string, ok bool) {
 			list = append(list, strings.TrimSpace(signature[begin:i]))
 			begin = i + 1
 		case strings.IndexByte(")]}", c) >= 0:
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				if last := strings.TrimSpace(signature[begin:i]); last != "" {
 					list = append(list, last)
 				}
@@ -182,7 +192,10 @@ type Arguments struct {
 // accepts reports whether the function may accept a. It returns false only for a certain
 // mismatch.
 func (s Shape) accepts(a *Arguments) bool {
-	given, params, variadic := len(a.List), int(s.form&formParams), s.form&formVariadic != 0
+	given := len(a.List)
+	params := int(s.form & formParams)
+	variadic := s.form&formVariadic != 0
+	// Check the number of arguments first, and then the kind of each.
 	switch {
 	case s.form&formKnown == 0:
 		return true
@@ -190,16 +203,21 @@ func (s Shape) accepts(a *Arguments) bool {
 		if given > params && !variadic {
 			return false
 		}
-		if given > 0 && kindOfValue(a.List[given-1]) == kindInput { // it may skip parameters
+		// A final input stream may skip parameters that are given by keyword, so its position cannot be checked.
+		if given > 0 && kindOfValue(a.List[given-1]) == kindInput {
 			given--
 		}
-	case variadic && (a.Keywords || given < params-1):
-		return false
 	case variadic:
-	case given == params && !a.Keywords:
-	case given == params-1 && s.kind(params-1) == kindUnknown: // the last parameter may be optional or take keywords
+		if a.Keywords || given < params-1 {
+			return false
+		}
 	default:
-		return false
+		givesAll := given == params && !a.Keywords
+		// A last parameter of unknown kind may be optional, or take the keywords.
+		omitsLast := given == params-1 && s.kind(params-1) == kindUnknown
+		if !givesAll && !omitsLast {
+			return false
+		}
 	}
 	for i := range given {
 		want := s.kind(min(i, params-1))
@@ -237,7 +255,7 @@ func kindOfValue(v codec.Value) uint8 {
 		return kindOfJSON(data)
 	}
 	if name, ok := cborext.MessageName(data); ok && !bytes.HasPrefix(name, []byte("google.protobuf.")) {
-		return kindObject // only well-known types have other forms
+		return kindObject // a protobuf message is an object, unless it is a well-known type
 	}
 	if len(data) > 0 && wire.IsCBORBased(v.Codec()) {
 		return kindOfCBOR(data[0])
@@ -253,7 +271,7 @@ func kindOfJSON(data []byte) uint8 {
 	switch c := data[i]; {
 	case c == '"':
 		return kindString
-	case c == '-' || '0' <= c && c <= '9':
+	case c == '-', '0' <= c && c <= '9':
 		return kindNumber
 	case c == 't' || c == 'f':
 		return kindBool

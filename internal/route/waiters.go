@@ -50,7 +50,8 @@ func (w *Waiters) Remove(function string, anyNode bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := w.byFunction[function]
-	if n.waiting--; n.waiting == 0 {
+	n.waiting--
+	if n.waiting == 0 {
 		delete(w.byFunction, function)
 	}
 	if anyNode {
@@ -81,6 +82,7 @@ func (w *Waiters) wake(function string) {
 	w.byFunction[function].wake()
 }
 
+// wake wakes the entry's calls. n may be nil.
 func (n *waitEntry) wake() {
 	if n != nil && n.change != nil {
 		close(n.change)

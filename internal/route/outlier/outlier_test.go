@@ -12,16 +12,16 @@ import (
 
 const ms = time.Millisecond
 
-// A pair is a provider and its rival, which has had a hundred good calls of 10 ms.
+// A pair is a provider and its alternative, which has had a hundred good calls of 10 ms.
 type pair struct {
-	subject, rival Provider
-	now            int64
+	subject, alternative Provider
+	now                  int64
 }
 
 func newProvider() Provider { return Provider{new(Process), new(Function)} }
 
 func newPair() *pair {
-	p := &pair{subject: newProvider(), rival: newProvider(), now: int64(time.Hour)}
+	p := &pair{subject: newProvider(), alternative: newProvider(), now: int64(time.Hour)}
 	p.warmUp()
 	return p
 }
@@ -29,11 +29,11 @@ func newPair() *pair {
 func (p *pair) clock() int64         { return p.now }
 func (p *pair) pass(d time.Duration) { p.now += int64(d) }
 
-// swapped runs f with the rival as the subject.
+// swapped runs f with the alternative as the subject.
 func (p *pair) swapped(f func()) {
-	p.subject, p.rival = p.rival, p.subject
+	p.subject, p.alternative = p.alternative, p.subject
 	f()
-	p.subject, p.rival = p.rival, p.subject
+	p.subject, p.alternative = p.alternative, p.subject
 }
 
 func (p *pair) warmUp() {
@@ -44,10 +44,10 @@ func (p *pair) warmUp() {
 func (p *pair) begin() *Call {
 	p.pass(1)
 	c := new(Call)
-	if p.rival == (Provider{}) {
+	if p.alternative == (Provider{}) {
 		c.BeginAlone(p.subject, p.clock)
 	} else {
-		c.Begin(p.subject, Terms{Rival: p.rival}, p.now)
+		c.Begin(p.subject, Options{Alternative: p.alternative}, p.now)
 	}
 	return c
 }
@@ -60,34 +60,34 @@ func (p *pair) calls(n int, d time.Duration, outcome Outcome) {
 	}
 }
 
-// standing returns that of the subject once enough calls have passed over it.
-func (p *pair) standing() Standing {
+// state returns that of the subject once enough calls have passed over it.
+func (p *pair) state() HealthState {
 	for range probeAfter {
-		p.subject.Standing(p.now)
+		p.subject.HealthState(p.now)
 	}
-	return p.subject.Standing(p.now)
+	return p.subject.HealthState(p.now)
 }
 
-// awaitProbe returns how long it takes until a probe is due. The rival keeps having good calls.
+// awaitProbe returns how long it takes until a probe is due. The alternative keeps having good calls.
 func (p *pair) awaitProbe() (waited time.Duration) {
-	for ; p.standing() == Ejected && waited < time.Hour; waited += 10 * ms {
+	for ; p.state() == Ejected && waited < time.Hour; waited += 10 * ms {
 		p.swapped(func() { p.calls(1, 10*ms, Succeeded) })
 	}
 	return waited
 }
 
-func (p *pair) want(t *testing.T, when string, want Standing) {
+func (p *pair) want(t *testing.T, when string, want HealthState) {
 	t.Helper()
-	if got := p.standing(); got != want {
-		t.Fatalf("%s: the standing is %d, want %d", when, got, want)
+	if got := p.state(); got != want {
+		t.Fatalf("%s: the state is %d, want %d", when, got, want)
 	}
 }
 
 func TestWhatIsBad(t *testing.T) {
 	for name, row := range map[string]struct {
-		took    time.Duration
-		outcome Outcome
-		bad     bool
+		duration time.Duration
+		outcome  Outcome
+		bad      bool
 	}{
 		"a failure":                 {0, Failed, true},
 		"a slow success":            {40 * ms, Succeeded, true},
@@ -99,11 +99,11 @@ func TestWhatIsBad(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newPair()
-			p.calls(2, row.took, row.outcome)
+			p.calls(2, row.duration, row.outcome)
 			p.want(t, "after two", Healthy)
-			p.calls(1, row.took, row.outcome)
-			if got := p.standing(); (got == Ejected) != row.bad {
-				t.Errorf("the standing after three is %d", got)
+			p.calls(1, row.duration, row.outcome)
+			if got := p.state(); (got == Ejected) != row.bad {
+				t.Errorf("the state after three is %d", got)
 			}
 		})
 	}
@@ -117,7 +117,7 @@ func TestHangIsFoundByFurtherCalls(t *testing.T) {
 	p.want(t, "before they are overdue", Healthy)
 	p.pass(10 * ms)
 	p.begin()
-	if waited := p.awaitProbe(); waited < silence-time.Second || waited > silence {
+	if waited := p.awaitProbe(); waited < staleAfter-time.Second || waited > staleAfter {
 		t.Errorf("a probe after %v although no call has ended", waited)
 	}
 	p.begin()
@@ -166,7 +166,7 @@ func TestOnlyProbeReadmits(t *testing.T) {
 	p.want(t, "after a good probe", Healthy)
 }
 
-func TestEjectionEndsIfRivalIsNoBetter(t *testing.T) {
+func TestEjectionEndsIfAlternativeIsNoBetter(t *testing.T) {
 	p := newPair()
 	p.calls(3, 0, Failed)
 	p.swapped(func() { p.calls(3, 0, Failed) })
@@ -176,15 +176,15 @@ func TestEjectionEndsIfRivalIsNoBetter(t *testing.T) {
 func TestBrokenProviderIsNotExcused(t *testing.T) {
 	p := newPair()
 	p.calls(50, 0, Failed)
-	good := p.rival
+	good := p.alternative
 	p.swapped(func() { p.calls(12, 0, Failed) })
-	p.want(t, "after a burst of bad input at the rival", Ejected)
+	p.want(t, "after a burst of bad input at the alternative", Ejected)
 
-	p.rival = newProvider()
+	p.alternative = newProvider()
 	p.swapped(func() { p.calls(50, 0, Failed) })
 	p.calls(1, 0, Failed)
-	p.rival = good
-	p.want(t, "after a call beside another broken provider", Ejected)
+	p.alternative = good
+	p.want(t, "after a call compared with another broken provider", Ejected)
 }
 
 func TestCommonFailuresRarelyEject(t *testing.T) {
@@ -194,9 +194,9 @@ func TestCommonFailuresRarelyEject(t *testing.T) {
 		const calls = 100_000
 		ejected := 0
 		for range calls {
-			p.subject, p.rival = p.rival, p.subject
+			p.subject, p.alternative = p.alternative, p.subject
 			switch {
-			case p.subject.Standing(p.now) == Ejected:
+			case p.subject.HealthState(p.now) == Ejected:
 				ejected++
 			case random.Float64() < share:
 				p.calls(1, 10*ms, Failed)
@@ -214,21 +214,21 @@ func TestProcessNeedsSeveralFunctions(t *testing.T) {
 	p := newPair()
 	bystander := Provider{p.subject.Process, new(Function)}
 	p.calls(20, 0, Failed)
-	if bystander.Standing(p.now) != Healthy {
+	if bystander.HealthState(p.now) != Healthy {
 		t.Fatal("one function has ejected another")
 	}
 	for range 2 {
 		p.subject.Function = new(Function)
 		p.calls(1, 0, Failed)
 	}
-	if bystander.Standing(p.now) != Ejected || bystander.Process.Reachability(p.now) != Healthy {
+	if bystander.HealthState(p.now) != Ejected || bystander.Process.Reachability(p.now) != Healthy {
 		t.Error("three failing functions must eject a fourth, and move no key")
 	}
 }
 
-func TestCallWithoutRivalShowsOnlyReachability(t *testing.T) {
+func TestCallWithoutAlternativeShowsOnlyReachability(t *testing.T) {
 	p := newPair()
-	p.rival = Provider{}
+	p.alternative = Provider{}
 	p.calls(50, 0, Failed)
 	p.want(t, "after failures", Healthy)
 	p.calls(3, 0, Unreachable)
@@ -244,7 +244,7 @@ func TestStreamIsJudgedByItsFirstItem(t *testing.T) {
 	p := newPair()
 	for _, row := range []struct {
 		end  Outcome
-		want Standing
+		want HealthState
 	}{{Succeeded, Healthy}, {Inconclusive, Healthy}, {Failed, Ejected}} {
 		var streams []*Call
 		for range 3 {
@@ -257,16 +257,16 @@ func TestStreamIsJudgedByItsFirstItem(t *testing.T) {
 		}
 		p.want(t, "after long streams", row.want)
 	}
-	if usual := p.subject.Function.Usual(); usual != 10*ms {
-		t.Errorf("its calls usually take %v", usual)
+	if baseline := p.subject.Function.BaselineLatency(); baseline != 10*ms {
+		t.Errorf("the baseline latency is %v, want 10ms", baseline)
 	}
 }
 
-func TestOneLongCallIsNotUsual(t *testing.T) {
+func TestOneLongCallIsNotBaselineLatency(t *testing.T) {
 	p := newPair()
 	for _, want := range []time.Duration{10 * ms, time.Second} {
 		p.calls(1, time.Second, Succeeded)
-		if got := p.subject.Function.Usual(); got != want {
+		if got := p.subject.Function.BaselineLatency(); got != want {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
@@ -305,14 +305,14 @@ func TestEjectedIsAlwaysProbedAndReadmitted(t *testing.T) {
 		for range rapid.IntRange(1, 50).Draw(t, "calls") {
 			p.subject.Function = rapid.SampledFrom(functions).Draw(t, "function")
 			c := p.begin()
-			took := time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "took"))
-			if p.pass(took); rapid.IntRange(0, 4).Draw(t, "ends") > 0 {
-				c.End(p.now, took, outcomes.Draw(t, "outcome"))
+			duration := time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "duration"))
+			if p.pass(duration); rapid.IntRange(0, 4).Draw(t, "ends") > 0 {
+				c.End(p.now, duration, outcomes.Draw(t, "outcome"))
 			}
 		}
 		p.pass(2 * time.Second)
 		p.calls(1, 0, Inconclusive) // finds those that hang
-		if waited := p.awaitProbe(); waited > silence+time.Second {
+		if waited := p.awaitProbe(); waited > staleAfter+time.Second {
 			t.Fatalf("the next probe comes after %v", waited)
 		}
 		p.calls(1, ms, Succeeded)
@@ -332,8 +332,8 @@ func TestConcurrentCallsLeaveNothingBehind(t *testing.T) {
 			for range 1000 {
 				var c Call
 				own := providers[i%2]
-				own.Standing(clock())
-				c.Begin(own, Terms{Rival: providers[1-i%2]}, clock())
+				own.HealthState(clock())
+				c.Begin(own, Options{Alternative: providers[1-i%2]}, clock())
 				c.End(clock(), ms, Outcome(rand.IntN(5)))
 			}
 		})
@@ -346,11 +346,11 @@ func TestConcurrentCallsLeaveNothingBehind(t *testing.T) {
 	}
 }
 
-func TestInterruptedStreamCountsIfRivalsFinish(t *testing.T) {
+func TestInterruptedStreamCountsIfAlternativesFinish(t *testing.T) {
 	for _, finish := range []bool{true, false} {
 		p := newPair()
 		if !finish {
-			p.rival.Function.open().completedAt.Store(0)
+			p.alternative.Function.ensureHistory().completedAt.Store(0)
 		}
 		streams := []*Call{p.begin(), p.begin(), p.begin()}
 		for _, c := range streams {
@@ -359,8 +359,8 @@ func TestInterruptedStreamCountsIfRivalsFinish(t *testing.T) {
 		for _, c := range streams {
 			c.End(p.now, time.Second, Interrupted)
 		}
-		if got := p.standing() == Ejected; got != finish {
-			t.Errorf("the rival's streams finish: %v; ejected: %v", finish, got)
+		if got := p.state() == Ejected; got != finish {
+			t.Errorf("the alternative's streams finish: %v; ejected: %v", finish, got)
 		}
 	}
 }
@@ -393,7 +393,7 @@ func TestQueueIsNoHang(t *testing.T) {
 	p := newPair()
 	queue := make([]Call, 20)
 	for i := range queue {
-		queue[i].Begin(p.subject, Terms{Rival: p.rival, Crowded: true}, p.now)
+		queue[i].Begin(p.subject, Options{Alternative: p.alternative, Crowded: true}, p.now)
 	}
 	start := p.now
 	for i := range queue[:15] {
@@ -410,7 +410,7 @@ func TestFailingStaysEjectedBesideSlow(t *testing.T) {
 	p := newPair()
 	p.calls(3, 0, Failed)
 	p.swapped(func() { p.calls(50, time.Second, Succeeded) })
-	if p.standing() == Healthy {
+	if p.state() == Healthy {
 		t.Error("it is back")
 	}
 }

@@ -8,15 +8,16 @@ import (
 // A provider with a cold cache is slow, and only calls can make it fast, so ejecting it would keep it cold. During a
 // warm-up, a call may therefore take twice as long as the provider's longest success. Failures and hangs still count.
 const (
-	// A provider that appears at least minAgeGap after its peers has a warm-up. That lasts until it has also had
-	// warmUpCalls successes, because there may be no traffic at first.
+	// A provider that appears more than minAgeGap after its oldest peer gets a warm-up. The warm-up ends once the
+	// period warmUp has passed and the provider has had warmUpCalls successes, because there may be no traffic at
+	// first.
 	minAgeGap   = 2 * time.Second
 	warmUp      = 5 * time.Minute
 	warmUpCalls = 1000
 
-	// A provider that has been slow for rewarmAfter, and so is not just busy for a moment, may have lost its cache.
-	// It gets another warm-up, at most once in rewarmInterval. That is only a guess, and too expensive
-	// for callers if a call takes maxRewarmCall or more.
+	// A provider that still succeeds slowly after being ejected for rewarmAfter is not just busy, and may have lost its
+	// cache. It gets another warm-up, at most once in rewarmInterval. The lost cache is only a guess, which is too
+	// expensive for callers to test if a call takes maxRewarmCall or more.
 	maxRewarmCall  = time.Second
 	rewarmAfter    = time.Minute
 	rewarmInterval = time.Hour
@@ -28,8 +29,9 @@ const (
 // warmUpAllowance returns how long the call may take if its provider is warming up, and otherwise 0. The caller
 // holds the lock of the process.
 func (c *Call) warmUpAllowance(now int64) time.Duration {
-	f, h := c.provider.Function, c.provider.Function.open()
-	peersAddedAt := cmp.Or(c.terms.Norm.oldest, c.terms.Rival.Function.addedAt)
+	f := c.provider.Function
+	h := f.ensureHistory()
+	peersAddedAt := cmp.Or(c.options.Norm.oldest, c.options.Alternative.Function.addedAt)
 	joinedLater := f.addedAt-peersAddedAt > int64(minAgeGap)
 	isNew := now-f.addedAt < int64(warmUp) || h.successes < warmUpCalls
 	isRewarming := now < max(h.rewarmsUntil, c.provider.Process.rewarmsUntil)
@@ -39,10 +41,11 @@ func (c *Call) warmUpAllowance(now int64) time.Duration {
 	return 0
 }
 
-// addSlowSuccess starts another warm-up if the provider had been ejected for long enough when the call began, at start.
+// addSlowSuccess handles an overdue but successful call that began at start. It starts another warm-up if the provider
+// had been ejected for rewarmAfter by then, and has had no repeated warm-up within rewarmInterval.
 func (r *record) addSlowSuccess(now, start int64) {
 	e := r.ejection.Load()
-	if e == nil || r.trouble+start-e.since < int64(rewarmAfter) {
+	if e == nil || r.ejectedFor+start-e.since < int64(rewarmAfter) {
 		return
 	}
 	if r.rewarmsUntil == 0 || now-r.rewarmsUntil > int64(rewarmInterval) {

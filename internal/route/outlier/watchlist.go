@@ -5,21 +5,26 @@ import "math"
 // maxWatched bounds the work of a search for overdue calls. Further calls are judged only when they end.
 const maxWatched = 1024
 
-// A watchlist finds the overdue calls of a process. It needs no timer: they matter only while the process gets further calls.
-// The zero value is empty. The lock of the process guards it.
+// A watchlist holds the running calls of a process, so that a call that hangs counts as bad before it ends. The list is
+// checked whenever another call begins or ends. It needs no timer, because health matters only while the process gets
+// calls.
+//
+// The zero value is empty. Process.mu guards it.
 type watchlist struct {
-	calls   map[uint64]watch
-	lastID  uint64
-	checkAt int64 // no call is due much earlier
+	calls  map[uint64]watch
+	lastID uint64
+	// checkAt is the time until which expire skips its search: when the next call is due, or up to jitterMargin later.
+	checkAt int64
 }
 
-// A watch has a copy of a call, because the original may move.
+// A watch is a running call and the time at which it becomes overdue. It holds a copy, because the owner of a Call may
+// move the original.
 type watch struct {
 	call Call
 	due  int64
 }
 
-// add returns the ID under which it has added c, or 0 if the list is full.
+// add adds c and returns its ID, or 0 if the list is full.
 func (l *watchlist) add(c *Call, due int64) uint64 {
 	if len(l.calls) >= maxWatched {
 		return 0
@@ -41,14 +46,14 @@ func (l *watchlist) postpone(id uint64, due int64) {
 	}
 }
 
-// remove reports whether the call was still in the list.
+// remove removes a call and reports whether it was still in the list. If not, expire has recorded it as overdue.
 func (l *watchlist) remove(id uint64) bool {
 	before := len(l.calls)
 	delete(l.calls, id)
 	return len(l.calls) < before
 }
 
-// expire blames and removes the calls that are overdue.
+// expire records the overdue calls as bad, and removes them.
 func (l *watchlist) expire(now int64) {
 	if now <= l.checkAt {
 		return
@@ -57,10 +62,10 @@ func (l *watchlist) expire(now int64) {
 	for id, w := range l.calls {
 		if due := w.call.due(w.due); now > due {
 			delete(l.calls, id)
-			w.call.blameOverdue(now)
+			w.call.recordOverdue(now)
 		} else {
 			next = min(next, due)
 		}
 	}
-	l.checkAt = max(next, now+int64(noise))
+	l.checkAt = max(next, now+int64(jitterMargin))
 }
