@@ -12,9 +12,13 @@ import (
 // URLs that were tried come last. So an unresponsive one does not delay the next failover, and
 // a series of short-lived links visits every URL before it repeats one.
 type urlOrder struct {
-	urls  []string // as configured
-	last  []string // tried by the last successful attempt, ending with the one that connected
-	tried []string // tried since the attempt that opened the last stable link, oldest first
+	// urls lists all URLs in the configured order.
+	urls []string
+	// last lists the URLs that the last successful attempt tried, ending with the URL that connected.
+	last []string
+	// tried lists the URLs of all successful attempts, starting with the attempt that opened the last stable link. The
+	// least recently tried URL is first.
+	tried []string
 }
 
 // next returns the URLs for an attempt.
@@ -32,7 +36,8 @@ func (o *urlOrder) connected(tried []string) {
 	o.tried = append(without(o.tried, tried), tried...)
 }
 
-// markStable forgets all but the last attempt. The servers that were lost before it may be back.
+// markStable records that the last link was stable; see stableAfter. It forgets the attempts before the one that opened
+// this link, because the servers that failed then may have recovered.
 func (o *urlOrder) markStable() { o.tried = o.last }
 
 // shuffleAddresses returns a host's addresses in random order. Each position keeps its address

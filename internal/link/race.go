@@ -11,8 +11,9 @@ import (
 // Eyeballs", section 5.
 const Stagger = 250 * time.Millisecond
 
-// retryDelay returns the pause before a failed attempt is repeated in a race that has lasted for
-// elapsed. It is at most graceDelay during [OutageGrace], and then grows in proportion.
+// retryDelay returns the pause before a failed attempt is repeated in a race that has lasted for elapsed. The pause is
+// random, between half of a limit and the limit. The limit is graceDelay during [OutageGrace], and then grows in
+// proportion to elapsed.
 func retryDelay(elapsed time.Duration) time.Duration {
 	limit := max(graceDelay, elapsed/(OutageGrace/graceDelay))
 	return limit - rand.N(limit/2)
@@ -37,12 +38,13 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 		result T
 		err    error
 	}
-	outcomes, done := make(chan outcome), make(chan struct{})
+	outcomes := make(chan outcome)
+	done := make(chan struct{})
 	defer close(done)
 	report := func(o outcome) {
 		select {
 		case outcomes <- o:
-		case <-done:
+		case <-done: // Race has returned
 			if o.err == nil {
 				drop(o.result)
 			}
@@ -53,6 +55,7 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 		start(func() {
 			r, err := try(ctx, i)
 			report(outcome{i, r, err})
+			// Only the first failure is reported, so that len(errs) counts the attempts that have failed.
 			for err != nil {
 				select {
 				case <-time.After(retryDelay(time.Since(began))):
@@ -68,23 +71,24 @@ func Race[T any](ctx context.Context, n int, start func(func()), try func(ctx co
 	timer := time.NewTimer(Stagger)
 	defer timer.Stop()
 	started := 0
-	next := func() {
+	startNext := func() {
 		if started < n {
 			begin(started)
 			started++
 			timer.Reset(Stagger)
 		}
 	}
-	for next(); len(errs) < n; {
+	startNext()
+	for len(errs) < n {
 		select {
 		case <-timer.C:
-			next()
+			startNext()
 		case o := <-outcomes:
 			if o.err == nil {
 				return o.result, o.i, nil
 			}
 			errs = append(errs, o.err)
-			next()
+			startNext()
 		}
 	}
 	return result, -1, errs

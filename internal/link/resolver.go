@@ -37,8 +37,8 @@ type Resolver struct {
 
 // hostEntry is a cache entry, guarded by the Resolver's mutex.
 type hostEntry struct {
-	addresses []string // from the last successful lookup
-	inFlight  *lookup  // nil if none
+	addresses []string // the result of the last successful lookup
+	inFlight  *lookup  // the lookup in progress, or nil
 }
 
 // lookup is one DNS query.
@@ -66,22 +66,22 @@ func (r *Resolver) resolve(ctx context.Context, host string) ([]string, error) {
 		return nil, dialOpError(&net.AddrError{Err: "invalid hostname", Addr: host})
 	}
 	query, cached := r.startLookup(host)
-	var late <-chan time.Time // nil if nothing is cached
+	var useCache <-chan time.Time // nil if nothing is cached
 	if cached != nil {
 		timer := time.NewTimer(Stagger)
 		defer timer.Stop()
-		late = timer.C
+		useCache = timer.C
 	}
 	select {
 	case <-query.done:
-		if query.err != nil && cached != nil && !isNotFound(query.err) {
+		if query.err == nil {
+			return query.addresses, nil
+		}
+		if cached != nil && !isNotFound(query.err) { // an inconclusive failure does not invalidate the cache
 			return cached, nil
 		}
-		if query.err != nil {
-			return nil, dialOpError(query.err)
-		}
-		return query.addresses, nil
-	case <-late:
+		return nil, dialOpError(query.err)
+	case <-useCache:
 		return cached, nil
 	case <-ctx.Done():
 		return nil, fmt.Errorf("DNS lookup of %q still pending: %w", host, context.Cause(ctx))
@@ -97,7 +97,9 @@ func isNotFound(err error) bool {
 	return ok && e.IsNotFound
 }
 
-// startLookup joins or starts a lookup of host, and also returns its cached addresses.
+// startLookup joins or starts a lookup of host, and also returns its cached addresses. The cache is only a fallback, so
+// a cached host is looked up too. If a new host finds the cache full, all entries without a lookup in progress are
+// evicted.
 func (r *Resolver) startLookup(host string) (query *lookup, cached []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -116,7 +118,8 @@ func (r *Resolver) startLookup(host string) (query *lookup, cached []string) {
 			ctx, cancel := context.WithTimeout(r.ctx, lookupTimeout)
 			defer cancel()
 			addresses, err := r.lookup(ctx, host)
-			l.addresses, l.err = interleaveFamilies(addresses), err
+			l.addresses = interleaveFamilies(addresses)
+			l.err = err
 			r.mu.Lock()
 			entry.inFlight = nil
 			if err == nil {
@@ -132,7 +135,7 @@ func (r *Resolver) startLookup(host string) (query *lookup, cached []string) {
 // interleaveFamilies alternates IPv4 and IPv6 addresses, as RFC 8305, section 4,
 // recommends: a host may have many unreachable IPv6 addresses.
 func interleaveFamilies(addresses []string) []string {
-	var families [2][]string // that of the first address, and the other
+	var families [2][]string // index 0 is the family of the first address
 	for _, a := range addresses {
 		i := 0
 		if isIPv6(a) != isIPv6(addresses[0]) {
