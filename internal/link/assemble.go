@@ -24,13 +24,19 @@ const (
 	laneHead = 4 << 10
 )
 
-// assembler reassembles large frames from chunks. Each frame arrives in its own lane, and
-// chunks of different lanes may be interleaved.
+// assembler reassembles large frames from chunks. The chunks of one frame share an ID, called its lane, and chunks of
+// different lanes may be interleaved. The first chunk announces the size of the frame and opens the lane. The last
+// chunk, or an abort, closes the lane.
+//
+// The read loop never waits for memory. So a frame is discarded if it exceeds the size limit, if the open lanes
+// together would use too much memory, or if the Meter rejects it. The start of a discarded frame is reported once, so
+// that the link's owner can fail the right call. The remaining chunks are only counted, and the link stays open unless
+// they add up to more than oversizeFactor times the size limit.
 type assembler struct {
 	h        Handler
 	meter    Meter
 	limit    int64            // maximum frame size in bytes
-	overrun  func(size int64) // called when too much of a frame was discarded
+	overrun  func(size int64) // closes the link after too much of one frame was discarded
 	open     map[uint64]*inboundLane
 	reserved int64        // bytes reserved by all open lanes
 	run      func(func()) // runs a function in a goroutine that the link waits for
@@ -40,10 +46,10 @@ type assembler struct {
 type inboundLane struct {
 	total     uint64 // announced frame size
 	received  uint64
-	frame     *Large // nil if the frame is oversized
+	frame     *Large // the data received so far; nil if the frame is being discarded
 	upload    Upload // accounts for frame
 	rejection error  // why upload could not grow
-	head      []byte // prefix of an oversized frame
+	head      []byte // the start of a discarded frame, kept until the frame is reported
 	reported  bool   // the frame was reported as oversized or rejected
 }
 
@@ -59,18 +65,22 @@ type chunkFrame struct {
 // parseChunk parses a CHUNK frame.
 func parseChunk(frame []byte) (c chunkFrame, err error) {
 	flags := frame[1]
-	c.first, c.last, c.abort = flags&wire.FlagFirst != 0, flags&wire.FlagLast != 0, flags&wire.FlagAbort != 0
+	c.first = flags&wire.FlagFirst != 0
+	c.last = flags&wire.FlagLast != 0
+	c.abort = flags&wire.FlagAbort != 0
 	id, n := binary.Uvarint(frame[2:])
 	if n <= 0 {
 		return c, errors.New("chunk: invalid lane varint")
 	}
-	c.lane, c.head = id, 2+n
+	c.lane = id
+	c.head = 2 + n
 	if c.first && !c.abort {
 		total, n := binary.Uvarint(frame[c.head:])
 		if n <= 0 || total < minFrame {
 			return c, fmt.Errorf("lane %d: first chunk has no valid frame size", id)
 		}
-		c.total, c.head = total, c.head+n
+		c.total = total
+		c.head += n
 	}
 	c.body = frame[c.head:]
 	return c, nil
@@ -114,8 +124,8 @@ func (a *assembler) fail(lane uint64, prefix []byte, err error) {
 	a.closeLane(lane)
 }
 
-// prefix returns the start of the frame whose latest chunk is next, or nil if the frame
-// was already rejected.
+// prefix returns the start of the lane's frame for an error report, or nil if the frame was already reported. next is
+// the body of the chunk being handled, which is the start of the frame if nothing has been stored yet.
 func (in *inboundLane) prefix(next []byte) []byte {
 	switch {
 	case in.reported:
@@ -132,7 +142,7 @@ func (in *inboundLane) prefix(next []byte) []byte {
 // openLane opens a lane, or rejects the frame if too many are open.
 func (a *assembler) openLane(c chunkFrame) {
 	if len(a.open) >= maxLanes {
-		a.h.Oversized(LargeFrame, c.body, clamp(c.total))
+		a.h.Oversized(LargeFrame, c.body, clampToInt64(c.total))
 		return
 	}
 	if a.open == nil {
@@ -140,7 +150,8 @@ func (a *assembler) openLane(c chunkFrame) {
 	}
 	in := &inboundLane{total: c.total}
 	if c.total <= uint64(min(a.limit, math.MaxInt)) {
-		in.frame, in.upload = &Large{total: int(c.total), began: time.Now()}, beginUpload(a.meter, c.body)
+		in.frame = &Large{total: int(c.total), began: time.Now()}
+		in.upload = beginUpload(a.meter, c.body)
 	}
 	a.open[c.lane] = in
 }
@@ -173,7 +184,7 @@ func (a *assembler) add(in *inboundLane, body []byte) {
 	if !in.reported {
 		in.appendHead(body)
 		if len(in.head) >= laneHead {
-			a.reportOversized(in)
+			a.reportDiscarded(in)
 		}
 	}
 	if in.received > uint64(oversizeFactor*a.limit) {
@@ -191,7 +202,8 @@ func (a *assembler) reserve(in *inboundLane, n int) bool {
 	}
 	f.reserve(n)
 	rest := int64(f.total - f.capacity())
-	if f.wantsContiguous() && a.reserved+rest <= a.limit { // the other half is left to other frames
+	// A contiguous buffer is only an optimization, so it must leave half of the lanes' memory to other frames.
+	if f.wantsContiguous() && a.reserved+rest <= a.limit {
 		if !a.charge(in, rest) {
 			return false
 		}
@@ -227,16 +239,17 @@ func (in *inboundLane) appendHead(body []byte) {
 	in.head = append(in.head, body[:min(len(body), laneHead)]...)
 }
 
-// reportOversized reports a discarded frame, once.
-func (a *assembler) reportOversized(in *inboundLane) {
-	switch {
-	case in.reported:
-	case in.rejection != nil:
-		a.meter.Rejected(LargeFrame, in.head, in.rejection)
-	default:
-		a.h.Oversized(LargeFrame, in.head, clamp(in.total))
+// reportDiscarded reports a discarded frame once: to the Meter if the Meter rejected it, and otherwise to the Handler.
+func (a *assembler) reportDiscarded(in *inboundLane) {
+	if !in.reported {
+		if in.rejection != nil {
+			a.meter.Rejected(LargeFrame, in.head, in.rejection)
+		} else {
+			a.h.Oversized(LargeFrame, in.head, clampToInt64(in.total))
+		}
 	}
-	in.reported, in.head = true, nil
+	in.reported = true
+	in.head = nil
 }
 
 // finish delivers a frame after its last chunk and closes the lane.
@@ -244,7 +257,7 @@ func (a *assembler) finish(id uint64, in *inboundLane) (err error) {
 	defer a.closeLane(id)
 	switch {
 	case in.frame == nil:
-		a.reportOversized(in)
+		a.reportDiscarded(in)
 	case wire.FrameKind(in.frame.Head()[0]) == wire.KindChunk:
 		return fmt.Errorf("lane %d: nested chunk", id)
 	default:
@@ -257,7 +270,7 @@ func (a *assembler) finish(id uint64, in *inboundLane) (err error) {
 	return nil
 }
 
-// deliver passes f to the Handler, joining it first unless that is a LargeHandler.
+// deliver passes f to the Handler, joining it first unless the Handler is a LargeHandler.
 func (a *assembler) deliver(f *Large) {
 	if h, ok := a.h.(LargeHandler); ok {
 		h.Large(f)
@@ -281,4 +294,4 @@ func (a *assembler) closeAll() {
 	}
 }
 
-func clamp(n uint64) int64 { return int64(min(n, math.MaxInt64)) }
+func clampToInt64(n uint64) int64 { return int64(min(n, math.MaxInt64)) }

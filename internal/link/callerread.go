@@ -6,14 +6,17 @@ import (
 	"time"
 )
 
-// A lone caller waits for two wakeups, the read goroutine's and its own, and on an idle
-// machine they dominate the latency of a call. So while calls are sequential, the read
-// loop parks and each caller reads its own response. A function that responds to each item
-// of its input stream does the same.
+// This file lets a caller read its own response from the socket.
 //
-// If no caller reads, the watchdog resumes the loop. Input, including a disconnect, goes
-// unnoticed meanwhile, which is no worse than that much network delay. That includes
-// records that TLS has buffered but not yet returned.
+// Normally a response wakes two goroutines, the read loop and then the caller. On an idle machine these wakeups
+// dominate the latency of a call. So while calls are sequential, the read loop parks (sleeps) and gives up the read
+// side, which is the exclusive right to read from the socket. Each caller then acquires the read side in
+// [Link.ReadUntil], reads its response and releases the read side. A function that responds to each item of its input
+// stream does the same.
+//
+// The read loop resumes when calls overlap, when a caller leaves input unhandled, or when the watchdog finds that no
+// caller has read since its last check. Until then, input goes unnoticed, including a disconnect and records that TLS
+// has buffered. The effect is no worse than a network delay of the same length.
 
 // parkAfter is the number of consecutive messages without another pending call after
 // which the read loop parks.
@@ -21,9 +24,9 @@ const parkAfter = 8
 
 // Owners of a link's read side.
 const (
-	ownerLoop int32 = iota
-	ownerNone       // the next caller may acquire it
-	ownerCaller
+	ownerLoop   int32 = iota // the read loop is running
+	ownerNone                // the read loop is parked, and the next caller may acquire the read side
+	ownerCaller              // a caller is reading in ReadUntil
 )
 
 // callerReads transfers a link's read side between the read loop and callers. With the zero value, only the loop reads.
@@ -69,7 +72,8 @@ func (r *reader) maybePark() (ownsLoop bool) {
 		cr.streak = 0
 		return true
 	}
-	if cr.streak++; cr.streak < parkAfter {
+	cr.streak++
+	if cr.streak < parkAfter {
 		return true
 	}
 	cr.streak = 0
@@ -79,8 +83,8 @@ func (r *reader) maybePark() (ownsLoop bool) {
 	return r.in.Resume()
 }
 
-// release makes the read side available to the next caller. If a call is pending, it may
-// already have failed to acquire it, so the read loop resumes instead.
+// release makes the read side available to the next caller. A call that is already pending may have tried and failed to
+// acquire the read side, and does not try again. In that case the read loop resumes instead.
 func (cr *callerReads) release() {
 	cr.owner.Store(ownerNone)
 	if !cr.mayPark() {
@@ -102,7 +106,9 @@ func (cr *callerReads) reclaim() {
 
 // check reclaims the read side if no caller has used it since the last check.
 func (cr *callerReads) check() {
-	if uses := cr.uses.Load(); cr.lastUses.Swap(uses) != uses {
+	uses := cr.uses.Load()
+	usesAtLastCheck := cr.lastUses.Swap(uses)
+	if uses != usesAtLastCheck {
 		cr.watchdog.start()
 		return
 	}
@@ -115,16 +121,20 @@ func (cr *callerReads) check() {
 // afterwards.
 func (r *reader) ReadUntil(ctx context.Context, done <-chan struct{}) {
 	cr := &r.callerReads
-	if cr.owner.Load() != ownerNone || !cr.owner.CompareAndSwap(ownerNone, ownerCaller) {
+	if cr.owner.Load() != ownerNone {
+		return
+	}
+	if acquired := cr.owner.CompareAndSwap(ownerNone, ownerCaller); !acquired {
 		return
 	}
 	cr.uses.Add(1)
-	r.inline.borrowed = true
+	r.inline.callerReading = true
 	defer r.endCallerRead(done) // even if the application's logger panics
 	if ctx.Done() != nil {
 		stop := context.AfterFunc(ctx, cr.interrupt)
 		defer func() {
 			if !stop() {
+				// The interrupt has begun. Wait until it has set its deadline, and clear that for the next reader.
 				<-cr.interrupted
 				_ = r.conn.Conn.SetReadDeadline(time.Time{})
 			}
@@ -142,9 +152,11 @@ func (r *reader) ReadUntil(ctx context.Context, done <-chan struct{}) {
 // call is pending or there is work that only the loop can do.
 func (r *reader) endCallerRead(done <-chan struct{}) {
 	cr := &r.callerReads
-	r.inline.borrowed = false
+	r.inline.callerReading = false
 	r.conn.idle()
-	if len(done) > 0 && r.conn.in.drained() && r.inline.task == nil {
+	gotResponse := len(done) > 0
+	workRemains := !r.conn.in.drained() || r.inline.task != nil
+	if gotResponse && !workRemains {
 		cr.release()
 		return
 	}

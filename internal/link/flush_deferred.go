@@ -5,14 +5,19 @@ import (
 	"sync"
 )
 
-// deferredFlushes are the other links that a reader flushes before its next read. It needs a lock because a task
-// does not know when it loses the read loop.
+// deferredFlushes lists the other links that a reader flushes before its next read. For example, a node reads ten
+// requests from a client at once and forwards each to the same peer. Deferring the flush of the peer's link turns ten
+// writes into one. The messages that one read causes are called a burst.
+//
+// The list needs a lock because an inline [Task] does not know when the read loop moves to another goroutine, and may
+// add to the list afterwards.
 type deferredFlushes struct {
 	mu    sync.Mutex
 	links []*writer
 }
 
-// deferFlush has r flush other, and reports false if r is not busy.
+// deferFlush makes r flush other before its next read. It reports false if r is not handling input: r may then wait for
+// input indefinitely, so the caller must flush other itself.
 func (r *reader) deferFlush(other *writer) bool {
 	d := &r.deferred
 	d.mu.Lock()
@@ -26,7 +31,8 @@ func (r *reader) deferFlush(other *writer) bool {
 	return true
 }
 
-// flushDeferred performs the flushes of other links. The reader has cleared processing.
+// flushDeferred performs the deferred flushes. The caller must have cleared conn.processing, which stops deferFlush
+// from adding to the list.
 func (r *reader) flushDeferred() {
 	d := &r.deferred
 	d.mu.Lock()

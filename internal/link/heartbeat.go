@@ -9,7 +9,7 @@ import (
 
 const (
 	// heartbeatInterval is how long a link receives without sending before it sends a heartbeat. Clients and
-	// nodes take a peer for silent after about 3 s.
+	// nodes consider a peer silent after about 3 s.
 	heartbeatInterval = 500 * time.Millisecond
 
 	// transferGap is the pause in the input after which a new transfer begins. A lone message needs no heartbeat.
@@ -26,8 +26,8 @@ type heartbeat struct {
 	sent atomic.Bool // the link has written since the last input
 
 	// Owned by the read goroutine. Times are durations since the link was created.
-	lastInput time.Duration
-	since     time.Duration // arrival of the first input after the last write or pause
+	lastInput   time.Duration // arrival of the latest input that due has observed
+	silentSince time.Duration // arrival of the first input after the last write or pause
 }
 
 // due reports whether to send a heartbeat, given when input last arrived.
@@ -35,27 +35,35 @@ func (h *heartbeat) due(input time.Duration) bool {
 	if input == h.lastInput {
 		return false
 	}
-	if h.sent.Swap(false) || h.lastInput == 0 || input-h.lastInput >= transferGap {
-		h.since = input
+	hasWritten := h.sent.Swap(false)
+	newTransfer := h.lastInput == 0 || input-h.lastInput >= transferGap
+	if hasWritten || newTransfer {
+		h.silentSince = input
 	}
 	h.lastInput = input
-	return input-h.since >= heartbeatInterval
+	return input-h.silentSince >= heartbeatInterval
 }
 
+// queueHeartbeat queues a pong, or a progress message if the peer has asked for those. A browser asks because it can
+// observe only whole messages; see [wire.ProgressSubprotocol].
 func (w *writer) queueHeartbeat() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case w.closing != nil:
-	case w.queue.progress:
+	if w.closing != nil {
+		return
+	}
+	if w.queue.progress {
 		w.queueProgress()
-	case !w.queue.wantPong: // the response to a ping must keep its payload
+		return
+	}
+	// A pending pong serves as the heartbeat, and must keep the payload of the ping to which it responds.
+	if !w.queue.wantPong {
 		w.queuePongLocked(nil)
 	}
 }
 
-// startProgress tells a peer that has asked for progress messages that it can rely on them. It must not precede Serve,
-// because a write calls back into the link's owner.
+// startProgress sends a first progress message to a peer that has asked for them, to confirm that this end supports
+// them. It must not be called before Serve, because a write calls back into the link's owner.
 func (w *writer) startProgress() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -42,27 +42,37 @@ func (l *Link) HandOffRead() {
 // for as long as a handoff takes, so they should not run inline.
 func (r *reader) Stalled() bool { return r.inline.detached.Load() > 0 }
 
-// inlineRunner runs a Handler's tasks on the read goroutine, and hands off the read loop
-// when one of them blocks it.
+// inlineRunner runs a Handler's tasks on the read goroutine. If a task blocks, the read loop is handed off: another
+// goroutine continues reading, and the old goroutine exits when its task returns. Either the task asks for the handoff,
+// or the watchdog forces it after finding the same task running at two consecutive checks.
 type inlineRunner struct {
-	task       Task   // pending task, or nil
-	pinned     bool   // the loop is on Serve's goroutine, which must not run tasks: they may call Goexit
-	borrowed   bool   // a caller of ReadUntil is reading, which must not run tasks either
-	resumeRead func() // continues the read loop on the calling goroutine
+	// task is the task to run when the Handler returns, or nil.
+	task Task
+	// onServeGoroutine is true while the read loop runs on the goroutine that called Serve. That goroutine must not run
+	// tasks, because a task may call runtime.Goexit.
+	onServeGoroutine bool
+	// callerReading is true while a caller of ReadUntil reads. The caller leaves tasks to the read loop.
+	callerReading bool
+	// resumeRead continues the read loop on the calling goroutine.
+	resumeRead func()
 
-	// epoch is incremented when a task starts and when reading resumes, so it is odd while
-	// a task occupies the reader. The goroutine that makes it even owns the read loop.
+	// epoch is incremented when a task starts and when reading resumes, so it is odd while a task occupies the reader.
+	// The returning task, handOff and check race to make it even, and the winner owns the read loop.
 	epoch     atomic.Uint64
-	detached  atomic.Int32  // running tasks that have lost the read loop
-	watchdog  *watchdog     // calls check
+	detached  atomic.Int32  // number of running tasks that have lost the read loop
+	watchdog  *watchdog     // the timer that calls check
 	lastEpoch atomic.Uint64 // epoch at the last check
-	watched   atomic.Bool   // a task has found the watchdog running since the last check
+	watched   atomic.Bool   // since the last check, a task has called Watch while the watchdog was running
 }
 
-// runPending runs the pending task, if any. If it returns false, the caller no longer owns
-// the read loop and must not touch its state.
-func (a *inlineRunner) runPending() bool { return a.task == nil || !a.pinned && !a.borrowed && a.run() }
+// runPending runs the pending task, if any. It returns false if the loop was handed off during the task, or if this
+// goroutine may not run tasks, in which case the task stays pending. The caller must then stop reading, and must not
+// touch the state of the read loop.
+func (a *inlineRunner) runPending() bool {
+	return a.task == nil || (!a.onServeGoroutine && !a.callerReading && a.run())
+}
 
+// run runs the pending task, and reports whether this goroutine still owns the read loop afterwards.
 func (a *inlineRunner) run() (ownsLoop bool) {
 	t := a.task
 	a.task = nil
@@ -84,7 +94,11 @@ func (a *inlineRunner) run() (ownsLoop bool) {
 // handOff moves the read loop to a new goroutine if a task occupies the reader. If the
 // watchdog fired first, that task may not be the caller; the extra handoff is harmless.
 func (a *inlineRunner) handOff() {
-	if epoch := a.epoch.Load(); epoch%2 == 1 && a.epoch.CompareAndSwap(epoch, epoch+1) {
+	epoch := a.epoch.Load()
+	if occupied := epoch%2 == 1; !occupied {
+		return
+	}
+	if a.epoch.CompareAndSwap(epoch, epoch+1) {
 		a.detached.Add(1)
 		go a.resumeRead()
 	}
@@ -101,8 +115,9 @@ func (a *inlineRunner) watch() {
 	}
 }
 
-// check takes over the read loop if the task seen by the last check is still running. It asks for another check if a
-// different one is, or if more are likely to follow.
+// check is called by the watchdog. If the task that ran at the last check is still running, the watchdog's goroutine
+// becomes the read loop. Otherwise check restarts the watchdog if another task is running, or if tasks have called
+// Watch since the last check, because more are then likely to follow.
 func (a *inlineRunner) check() {
 	epoch := a.epoch.Load()
 	unchanged := a.lastEpoch.Swap(epoch) == epoch

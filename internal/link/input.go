@@ -6,15 +6,15 @@ import (
 	"os"
 )
 
-// input buffers unhandled bytes from the network.
+// input is the read state of a conn: the bytes that were received but not handled yet, and the means to receive more.
 type input struct {
 	inputBuffer
-	socket socketReader // not available with TLS
+	socket socketReader // waits for input without holding a buffer; not available with TLS
 	masked bool         // the peer is a client, and masks its frames
-	err    error        // sticky network error
+	err    error        // the first network error, which every read returns once the buffered bytes run out
 }
 
-// drained reports whether nothing is buffered.
+// drained reports whether neither bytes nor an error are waiting to be handled.
 func (in *input) drained() bool { return in.empty() && in.err == nil }
 
 // fill reads until n bytes are buffered. It fails on a network error or an expired
@@ -27,7 +27,9 @@ func (c *conn) fill(n int) error {
 		}
 		got, err := c.receiveMore(n)
 		in.to += got
-		if errors.Is(err, os.ErrDeadlineExceeded) { // an interrupted caller; another goroutine will continue
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			// A deadline only interrupts a caller of ReadUntil. Another goroutine will continue, so do not keep the
+			// error.
 			return err
 		}
 		in.err = err
@@ -35,7 +37,7 @@ func (c *conn) fill(n int) error {
 	return nil
 }
 
-// receiveMore reads into the free space of the input buffer, after making room for n unread bytes. Between frames
+// receiveMore reads into the free space of the input buffer, after making space for n unread bytes. Between frames
 // the wait may be long, so it avoids holding pooled memory.
 func (c *conn) receiveMore(n int) (int, error) {
 	in := &c.in
@@ -52,14 +54,14 @@ func (c *conn) receiveMore(n int) (int, error) {
 // readPayload reads some bytes of a frame that has at least len(p) left. Only the read loop calls it.
 func (c *conn) readPayload(p []byte) (n int, err error) {
 	in := &c.in
-	switch {
-	case !in.empty(), in.err != nil:
-	case len(p) >= minInputBuffer: // bypass the buffer
-		n, in.err = c.receive(p)
-	default:
-		var got int
-		got, in.err = c.receive(in.reserve(1))
-		in.to += got
+	if in.drained() {
+		if len(p) >= minInputBuffer { // a large read bypasses the buffer, which saves a copy
+			n, in.err = c.receive(p)
+		} else {
+			var got int
+			got, in.err = c.receive(in.reserve(1))
+			in.to += got
+		}
 	}
 	if n == 0 {
 		n = copy(p, in.buf[in.from:in.to])

@@ -10,19 +10,20 @@ const (
 	// waitBuffer is the size of the buffer in which a link waits for input if it has no [socketReader].
 	waitBuffer = 512
 
-	// busyBursts is how many bursts of input in a row must exceed waitBuffer before such a link waits in a pooled
-	// buffer, which saves a read per burst. The next small burst, at the latest a keepalive, ends that.
+	// busyBursts is how many consecutive bursts of input must exceed waitBuffer before a link without a socketReader
+	// waits in a pooled buffer, which saves a read per burst. A burst is the input between two waits. After the next
+	// small burst, at the latest a keepalive, the link returns to the small buffer.
 	busyBursts = 8
 )
 
 // inputBuffer holds bytes that were received but not handled yet. It borrows its memory from a pool only while
 // there are any. The zero value is empty.
 type inputBuffer struct {
-	buf      []byte // pooled, small or nil
+	buf      []byte // the memory in use: pooled, small or nil
 	from, to int    // buf[from:to] is unread
 
-	pooled []byte // nil unless borrowed
-	small  []byte // of waitBuffer bytes; allocated on first use
+	pooled []byte // memory borrowed from the pool, or nil
+	small  []byte // the link's own waitBuffer bytes, allocated on first use
 	bursts int    // consecutive bursts that exceeded waitBuffer, up to busyBursts
 }
 
@@ -65,10 +66,12 @@ func (b *inputBuffer) takeIfFilledBy(data []byte) []byte {
 // move moves the unread bytes to the start of buf.
 func (b *inputBuffer) move(buf []byte) {
 	b.to = copy(buf, b.buf[b.from:b.to])
-	b.buf, b.from = buf, 0
+	b.buf = buf
+	b.from = 0
 }
 
-// reserveForWait returns the space of an empty buffer for a read that may block for a long time.
+// reserveForWait returns the memory for a read that may block for a long time: the small buffer, so that an idle link
+// holds no pooled memory, or pooled memory after busyBursts large bursts. b must be empty.
 func (b *inputBuffer) reserveForWait() []byte {
 	if b.to > waitBuffer {
 		b.bursts = min(b.bursts+1, busyBursts)
@@ -95,7 +98,8 @@ func (b *inputBuffer) release() {
 	b.from, b.to = 0, 0
 }
 
-// detach abandons the current memory, because a task or the Handler may still use it.
+// detach abandons the current memory without returning it to the pool, because a task or the Handler may still use it.
+// Any unread bytes are copied to new memory.
 func (b *inputBuffer) detach() {
 	b.pooled, b.small = nil, nil
 	if b.empty() {

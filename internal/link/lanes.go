@@ -15,19 +15,21 @@ const (
 	// the peer more memory.
 	maxActiveLanes = 8
 
-	// maxShortLanes replaces it for a frame that is much smaller than the others.
+	// maxShortLanes replaces maxActiveLanes for a short frame, which is a large frame that is much smaller than the
+	// others in the queue. The extra lanes let it start without waiting for the others to end.
 	maxShortLanes = maxLanes / 2
 )
 
-// A largeSend is a large message that is being written in pieces, from its sender's memory. On a framed link they are chunks, and other frames
-// may come between them. Otherwise they are websocket fragments, which only control frames may separate.
+// A largeSend is a message above LargeMessage that is written in pieces, from its sender's memory. On a framed link the
+// pieces are chunks, and other frames may come between them. Otherwise they are websocket fragments, which only
+// websocket control frames may separate.
 type largeSend struct {
 	kind  Kind
-	size  int
-	rest  [][]byte // bytes that have not had their turn
-	left  int      // their number
-	lane  uint64   // 0 until the frame has a lane
-	short bool     // see [scheduler.isShort]
+	size  int      // size of the whole message
+	rest  [][]byte // the bytes that have not been moved to the output
+	left  int      // number of bytes in rest
+	lane  uint64   // the ID that the message's chunks carry; 0 until a lane is opened
+	short bool     // the message is much smaller than the large messages queued before it; see [scheduler.isShort]
 }
 
 func (m *largeSend) started() bool { return m.left < m.size }
@@ -39,7 +41,8 @@ func (m *largeSend) cut(dst [][]byte) (parts [][]byte, size int) {
 	for n := size; n > 0; {
 		p := m.rest[0]
 		if len(p) > n {
-			m.rest[0], p = p[n:], p[:n]
+			m.rest[0] = p[n:]
+			p = p[:n]
 		} else {
 			m.rest = m.rest[1:]
 		}
@@ -89,22 +92,27 @@ func (m *largeSend) writeAbort(out *output) {
 	out.pack(len(abort), [][]byte{abort})
 }
 
-// lanes limits the large frames that are in transit together. They must fit within the peer's memory limit, or it
-// discards them.
+// lanes limits the large frames that are in transit together. A frame needs a lane, the ID that its chunks share,
+// before its first chunk is written. The peer buffers each frame until its last chunk, and discards frames that exceed
+// its memory limit. So both the number and the total size of the frames with a lane are limited.
 type lanes struct {
-	peerLimit int // on the total size of the frames; 0 if unknown
-	active    []*largeSend
-	bytes     int
+	peerLimit int          // the peer's maximum frame size, used as the limit on bytes; 0 if unknown
+	active    []*largeSend // the frames that have a lane
+	bytes     int          // total size of the active frames
 	lastID    uint64
 }
 
-// open gives m a lane if one is free.
+// open gives m a lane if the limits allow it, and reports whether they did. If no lane is active, m gets one whatever
+// its size, because waiting would free nothing.
 func (l *lanes) open(m *largeSend) bool {
-	most, free := maxActiveLanes, l.peerLimit-l.bytes
+	laneLimit := maxActiveLanes
+	freeBytes := l.peerLimit - l.bytes
 	if m.short {
-		most, free = maxShortLanes, free+l.peerLimit/shortRatio // the peer has memory for twice its limit
+		laneLimit = maxShortLanes
+		freeBytes += l.peerLimit / shortRatio // the peer has memory for twice its limit
 	}
-	if len(l.active) >= most || len(l.active) > 0 && l.peerLimit > 0 && m.size > free {
+	exceedsPeerLimit := len(l.active) > 0 && l.peerLimit > 0 && m.size > freeBytes
+	if len(l.active) >= laneLimit || exceedsPeerLimit {
 		return false
 	}
 	l.active = append(l.active, m)

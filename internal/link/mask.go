@@ -7,10 +7,11 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// mask masks or unmasks a payload in place, with a key of 4 bytes.
+// mask masks or unmasks a payload in place. RFC 6455, section 5.3, requires a client to XOR each payload with a
+// repeated key of 4 bytes, and the same operation restores the payload.
 func mask(payload, key []byte) {
 	if len(payload) < repeatedKeyBytes {
-		unmask(payload, key)
+		maskSmall(payload, key)
 		return
 	}
 	maskInto(payload, payload, key)
@@ -37,13 +38,14 @@ type maskKey [maskBytes]byte
 // advance moves the key past n bytes of the payload.
 func (k *maskKey) advance(n int) { *k = maskKey{k[n%4], k[(n+1)%4], k[(n+2)%4], k[(n+3)%4]} }
 
-// appendMasked appends the next piece to dst, which must have the capacity. A large piece is copied and masked in one pass.
+// appendMasked appends the next piece to dst, which must have the capacity. A large piece is copied and masked in one
+// pass.
 func (k *maskKey) appendMasked(dst, piece []byte) []byte {
 	start := len(dst)
 	dst = dst[:start+len(piece)]
 	if len(piece) < repeatedKeyBytes {
 		copy(dst[start:], piece)
-		unmask(dst[start:], k[:])
+		maskSmall(dst[start:], k[:])
 	} else {
 		maskInto(dst[start:], piece, k[:])
 	}
@@ -51,8 +53,8 @@ func (k *maskKey) appendMasked(dst, piece []byte) []byte {
 	return dst
 }
 
-// unmask removes the mask of a payload. RFC 6455, section 5.3.
-func unmask(payload, key []byte) {
+// maskSmall implements mask for a payload below repeatedKeyBytes, 8 bytes at a time.
+func maskSmall(payload, key []byte) {
 	k := uint64(binary.LittleEndian.Uint32(key))
 	k |= k << 32
 	for ; len(payload) >= 32; payload = payload[32:] { // unrolled, which halves the cost

@@ -41,17 +41,18 @@ func beginUpload(m Meter, head []byte) Upload {
 	return unmetered{}
 }
 
-// backlog reports the bytes of a write queue to a Meter. The steps keep the small, short-lived queue of
-// a healthy link off the node's shared counters.
+// backlog reports the bytes of a write queue to a Meter, rounded down to a multiple of LargeMessage. The small,
+// short-lived queue of a healthy link thus never touches the node's shared counters.
 type backlog struct {
 	meter    Meter // nil after close
-	bytes    int
-	reported int
+	bytes    int   // the exact size of the copied messages
+	reported int   // the rounded size, as last reported to meter
 }
 
 func (b *backlog) add(n int) {
 	b.bytes += n
-	if rounded := b.bytes &^ (LargeMessage - 1); rounded != b.reported && b.meter != nil {
+	rounded := b.bytes &^ (LargeMessage - 1) // LargeMessage is a power of two
+	if rounded != b.reported && b.meter != nil {
 		b.meter.Queued(int64(rounded - b.reported))
 		b.reported = rounded
 	}

@@ -24,7 +24,8 @@ func (w *nonblocking) available() bool { return w.raw != nil }
 
 // write returns the number of bytes written, or 0 on error.
 func (w *nonblocking) write(data []byte) int {
-	w.data, w.n = data, 0
+	w.data = data
+	w.n = 0
 	_ = w.raw.Write(w.attempt) // the next write reports the error
 	w.data = nil
 	return w.n

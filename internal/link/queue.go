@@ -7,32 +7,35 @@ const LargeMessage = 64 << 10
 // overhead is added to the cost of each queued message, so that the queue limit also stops a flood of empty messages.
 const overhead = 64
 
-// queue holds pending writes: messages, and at most one control frame of each kind. It holds no memory while it is empty.
+// queue holds pending writes: messages, and at most one control frame of each kind. It holds no memory while it is
+// empty.
 type queue struct {
 	scheduler
 
-	ping       bool
-	wantPong   bool
-	pong       []byte // payload of the latest ping; RFC 6455, section 5.5.3, allows ignoring older ones
-	closeFrame []byte // written after all messages
+	ping     bool // a ping waits to be written
+	wantPong bool // a pong waits to be written
+	// pong is the payload of the peer's latest ping. RFC 6455, section 5.5.3, allows ignoring older pings.
+	pong []byte
+	// closeFrame is the payload of the close frame, which is written after all messages. It is nil if none waits.
+	closeFrame []byte
 }
 
-// queueCost is the cost of queued messages.
+// queueCost is what queued messages count against Config.QueueBytes: their sizes in bytes, plus overhead for each.
 type queueCost int
 
-// costLike returns the cost of the queued messages that share a limit with one of size bytes. Large messages have their
-// own, so that they do not keep small ones out.
-func (q *queue) costLike(size int) queueCost {
+// costOfGroup returns the cost of the queued large messages if size is large, and otherwise that of the small messages.
+// The two groups are limited separately, so that large messages do not keep small ones out.
+func (q *queue) costOfGroup(size int) queueCost {
 	if size > LargeMessage {
-		return q.large
+		return q.largeCost
 	}
-	return q.copies
+	return q.smallCost
 }
 
 // admits reports whether a message of size bytes fits within limit. An empty queue admits any message; otherwise one
 // above the limit could never be sent.
 func (q *queue) admits(size, limit int) bool {
-	cost := q.costLike(size)
+	cost := q.costOfGroup(size)
 	return cost == 0 || int(cost)+size+overhead <= limit
 }
 

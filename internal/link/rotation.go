@@ -2,13 +2,21 @@ package link
 
 import "container/list"
 
-// A rotation is a queue of transfers in which callers take turns, however many transfers each has. The zero value is empty.
+// A rotation is a round-robin queue of transfers that is fair between callers, however many transfers each has. A
+// caller is the client on whose behalf a message is sent; see [SendOptions]. Each caller owns a first-in, first-out
+// list, and the lists take turns. If caller A queues a1, a2 and a3, and then B queues b1, the order is a1, b1, a2, a3.
+//
+// The zero value is empty.
 type rotation struct {
-	byOwner map[int64]*transferList // none is empty
-	order   list.List               // of those lists
+	// byOwner maps a caller, or lateOwner, to its list. A list is removed as soon as it is empty.
+	byOwner map[int64]*transferList
+	// order holds the lists of byOwner. The list at the front has the turn.
+	order list.List
 }
 
-// lateOwner takes turns like a caller, for the late transfers of all; see [overload].
+// lateOwner owns one extra list, to which an overloaded link moves the transfers of any caller that have waited too
+// long; see overload.go. The list is last in, first out. It takes turns like a caller's list, unless skipLate passes
+// over it.
 const lateOwner = -1
 
 func (r *rotation) push(t *transfer) { r.listOf(int64(t.caller)).push(t) }
@@ -20,7 +28,8 @@ func (r *rotation) pushLate(t *transfer) {
 	t.late = true
 }
 
-// listOf returns the list of an owner, to which the caller must add a transfer.
+// listOf returns the list of an owner, and creates it at the back of the rotation if necessary. A transfer must be
+// added to the result, because peek assumes that no list is empty.
 func (r *rotation) listOf(owner int64) *transferList {
 	transfers := r.byOwner[owner]
 	if transfers == nil {
@@ -28,7 +37,7 @@ func (r *rotation) listOf(owner int64) *transferList {
 			r.byOwner = make(map[int64]*transferList)
 		}
 		transfers = &transferList{rotation: r, owner: owner}
-		transfers.place = r.order.PushBack(transfers)
+		transfers.element = r.order.PushBack(transfers)
 		r.byOwner[owner] = transfers
 	}
 	return transfers
@@ -43,7 +52,8 @@ func (r *rotation) peek() *transfer {
 	return transfers.first
 }
 
-// skipLate is like peek, but first passes the turn on from the late transfers.
+// skipLate is like peek, but first moves the list of late transfers to the back if that list has the turn. It therefore
+// returns a late transfer only if no other transfer waits.
 func (r *rotation) skipLate() *transfer {
 	if t := r.peek(); t != nil && t.late {
 		r.order.MoveToBack(r.order.Front())
@@ -60,7 +70,7 @@ func (r *rotation) pop() *transfer {
 	return t
 }
 
-// remove removes t. If it had the turn, that passes to the next caller.
+// remove removes t. If t had the turn, the turn passes to the next caller.
 func (r *rotation) remove(t *transfer) {
 	if r.peek() == t {
 		r.order.MoveToBack(r.order.Front())
@@ -73,6 +83,6 @@ func (r *rotation) has(caller uint32) bool { return r.byOwner[int64(caller)] != 
 
 // forget removes a list whose last transfer has left.
 func (r *rotation) forget(transfers *transferList) {
-	r.order.Remove(transfers.place)
+	r.order.Remove(transfers.element)
 	delete(r.byOwner, transfers.owner)
 }

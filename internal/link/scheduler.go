@@ -7,47 +7,66 @@ import (
 )
 
 const (
-	// promptBytes is the size of the largest message that goes ahead of bulk transfers, and how much a stream that was idle
-	// may send ahead of them.
+	// promptBytes is the size of the largest message that makes its transfer prompt, so that it goes ahead of bulk
+	// transfers. It is also the size of a control or prompt turn, and thus limits how much a stream that was idle may
+	// send ahead of bulk transfers.
 	promptBytes = 4 << 10
 
-	// promptBacklog is how much may be waiting ahead of such a message. More of them are bulk, or they would block smaller
-	// ones. For those it is larger in proportion.
+	// promptBacklog is how many bytes the prompt list may hold for a message of promptBytes to join it. The allowance
+	// is inversely proportional to the message's size: 64 KiB for a message of 4 KiB, and 256 KiB for one of 1 KiB. A
+	// flood of medium messages thus overflows into the bulk class, and does not block smaller messages.
 	promptBacklog = 64 << 10
 
-	// shortRatio is how many times smaller than the average a large message must be to start without waiting for others to
-	// end. One of a similar size would gain little from that.
+	// shortRatio defines a short message: a large message that is this many times smaller than the average large
+	// message in the queue. A short message may start without waiting for the others to end. A message of a similar
+	// size would gain little from an early start.
 	shortRatio = 4
+
+	// maxDirectBytes is the size up to which the output accepts messages directly, without scheduling.
+	maxDirectBytes = 2 * flushBytes
 )
 
-// scheduler decides the order in which the messages of a link are written.
+// scheduler decides the order in which the messages of a link are written. It is guarded by the link's mutex.
 //
-// While the socket keeps up, there is nothing to decide, and a message goes directly to the output. Otherwise it waits in
-// a transfer, where it can still be withdrawn. Every write has control messages, then the prompt transfers, which are
-// small and new, and then the bulk transfers, by caller, with at least one turn for each of the three. So a small message
-// waits for the writes that are in progress, however many transfers there are, and no transfer starves. This is how fq_codel
-// treats sparse flows (RFC 8290).
+// While the socket keeps up, there is nothing to decide, and a small message goes directly to the output, the data of
+// the next write. Otherwise the message waits in a transfer, the queue of its call or stream, where it can still be
+// withdrawn. A turn moves some bytes of one transfer to the output. Each write serves three classes in this order, and
+// gives each class at least one turn:
+//
+//  1. Control transfers, which manage calls or the connection.
+//  2. Prompt transfers, which have just begun to wait, with a message of at most promptBytes.
+//  3. Bulk transfers, among which callers take turns. Any transfer that has data left after a turn becomes bulk.
+//
+// So a small message waits only for the writes in progress, however many bulk transfers there are, and no transfer
+// starves. This is how fq_codel treats sparse flows (RFC 8290).
+//
+// A message above LargeMessage is written in pieces. On a framed link it first needs a lane (see [lanes]), and then
+// sends one chunk per turn. On an unframed link its pieces are websocket fragments, which no other message may
+// interrupt.
 type scheduler struct {
 	framed   bool
 	progress bool   // the peer has asked for progress messages
 	out      output // the next write
 	blocked  bool   // the flusher is waiting for the socket
 
-	control     transferList
-	prompt      transferList
-	bulk        rotation
-	needLane    rotation // their large frames wait for a lane
-	lanes       lanes
-	fragmenting *transfer // has begun a large message, which nothing may interrupt on an unframed link
+	control transferList
+	prompt  transferList
+	bulk    rotation
+	// needLane holds the transfers whose large frame waits for a lane. They move to bulk when they get one.
+	needLane rotation
+	lanes    lanes
+	// fragmenting holds the large message that an unframed link has begun to write, or is nil.
+	fragmenting *transfer
 
 	overload overload
 
-	calls map[Call]*transfer // those that can be withdrawn
+	// calls indexes the transfers that can be withdrawn by their call.
+	calls map[Call]*transfer
 
-	copies     queueCost // of the small messages, until they are written
-	large      queueCost // of the large messages
-	largeCount int
-	backlog    backlog // bytes of the small messages
+	smallCost  queueCost // cost of the small messages that have not been written to the socket
+	largeCost  queueCost // cost of the large messages that have not been moved to the output in full
+	largeCount int       // number of messages in largeCost
+	backlog    backlog   // reports the bytes of the small messages to the Meter
 }
 
 // backlogged reports whether any transfer waits for its turn.
@@ -59,7 +78,7 @@ func (s *scheduler) empty() bool { return s.out.len() == 0 && !s.backlogged() }
 
 // keepsUp reports whether a message of size bytes may go directly to the output.
 func (s *scheduler) keepsUp(size int) bool {
-	return size <= LargeMessage && !s.blocked && !s.backlogged() && s.out.len()+size <= 2*flushBytes
+	return size <= LargeMessage && !s.blocked && !s.backlogged() && s.out.len()+size <= maxDirectBytes
 }
 
 // addDirect adds a message to the output.
@@ -68,20 +87,23 @@ func (s *scheduler) addDirect(kind Kind, size int, parts [][]byte) {
 	s.write(kind, size, parts)
 }
 
-// add adds a message to a transfer. A large one is not copied, and must be the last until it has left. control is as in
-// [SendOptions].
+// add adds a message to a transfer, and chooses the class of a transfer that is not waiting yet. A large message is not
+// copied, and nothing more may be added to t until it has left. control is SendOptions.Control.
 func (s *scheduler) add(t *transfer, kind Kind, size int, parts [][]byte, control bool) {
 	if size > LargeMessage {
 		t.large = &largeSend{kind: kind, size: size, left: size, rest: slices.Clone(parts), short: s.isShort(size)}
-		s.large += queueCost(size + overhead)
+		s.largeCost += queueCost(size + overhead)
 		s.largeCount++
 	} else {
 		s.charge(size)
 		t.addCopy(kind, size, parts)
 	}
+	if t.list != nil {
+		return // a waiting transfer keeps its class and position
+	}
+	needsLane := s.framed && size > LargeMessage
 	switch {
-	case t.list != nil:
-	case control && (size <= LargeMessage || !s.framed):
+	case control && !needsLane:
 		s.control.push(t)
 	case size <= promptBytes && s.prompt.bytes <= promptBacklog*promptBytes/max(size, 1):
 		s.prompt.push(t)
@@ -92,7 +114,7 @@ func (s *scheduler) add(t *transfer, kind Kind, size int, parts [][]byte, contro
 
 // isShort reports whether a large message of size bytes is much smaller than those in the queue.
 func (s *scheduler) isShort(size int) bool {
-	return s.largeCount > 0 && size <= int(s.large)/s.largeCount/shortRatio
+	return s.largeCount > 0 && size <= int(s.largeCost)/s.largeCount/shortRatio
 }
 
 // isNewCaller reports whether a caller has no bulk transfer, while others have.
@@ -102,7 +124,7 @@ func (s *scheduler) isNewCaller(caller uint32) bool {
 
 // charge accounts for a small message.
 func (s *scheduler) charge(size int) {
-	s.copies += queueCost(size + overhead)
+	s.smallCost += queueCost(size + overhead)
 	s.backlog.add(size)
 }
 
@@ -135,15 +157,16 @@ func (s *scheduler) popBulk() *transfer {
 	return s.bulk.pop()
 }
 
-// serve gives the transfers from pop turns of about the given size: one, and more until the output has enough.
-func (s *scheduler) serve(pop func() *transfer, turn, enough int) {
+// serve gives turns of about turnBytes to the transfers that pop returns, until the output holds targetBytes. The first
+// transfer gets its turn even if the output is already that full, so that no class starves.
+func (s *scheduler) serve(pop func() *transfer, turnBytes, targetBytes int) {
 	for s.fragmenting == nil {
 		t := pop()
 		if t == nil {
 			return
 		}
-		s.turn(t, turn)
-		if s.out.len() >= enough {
+		s.turn(t, turnBytes)
+		if s.out.len() >= targetBytes {
 			return
 		}
 	}
@@ -151,11 +174,11 @@ func (s *scheduler) serve(pop func() *transfer, turn, enough int) {
 
 // release accounts for an output that was written or dropped.
 func (s *scheduler) release(out *output) {
-	s.copies -= queueCost(out.cost)
+	s.smallCost -= queueCost(out.cost)
 	s.backlog.add(-out.copied)
 	out.release()
 	if len(s.calls) == 0 {
-		s.calls = nil
+		s.calls = nil // a map never shrinks, and an empty queue should hold no memory
 	}
 }
 
@@ -176,13 +199,16 @@ func (s *scheduler) turn(t *transfer, limit int) {
 			notice := wire.AppendProgress(nil, t.large.size)
 			s.addDirect(Text, len(notice), [][]byte{notice})
 		}
-		s.fragmenting = &transfer{large: t.large, changed: t.changed} // the rest can no longer be withdrawn
+		// A websocket message cannot be aborted, so the message moves to a transfer that Withdraw cannot find.
+		s.fragmenting = &transfer{large: t.large, changed: t.changed}
 		t.large = nil
 		s.writeFragment()
 	}
 	s.requeue(t)
 }
 
+// writeCopies moves small messages of t to the output: the first whatever its size, and more while they fit within
+// limit.
 func (s *scheduler) writeCopies(t *transfer, limit int) {
 	for written := 0; len(t.records()) > 0; {
 		if _, next, _ := cutRecord(t.records()); written > 0 && written+len(next) > limit {
@@ -191,12 +217,13 @@ func (s *scheduler) writeCopies(t *transfer, limit int) {
 		kind, data := t.cutCopy()
 		t.updateTimeout(data)
 		s.write(kind, len(data), [][]byte{data})
-		written += len(data) + 1
+		written += len(data) + 1 // an empty message counts too
 	}
 	t.trim()
 	t.wakeSender()
 }
 
+// beginLarge updates the timeout in the large message of t, if its first piece is about to be written.
 func (s *scheduler) beginLarge(t *transfer) {
 	if !t.large.started() {
 		t.updateTimeout(t.large.rest[0])
@@ -212,46 +239,60 @@ func (s *scheduler) writeFragment() {
 	}
 }
 
-// endLarge removes the large message of t, and passes its lane on.
+// endLarge removes the large message of t and frees its lane. It then gives lanes to waiting transfers in their order,
+// until one cannot get a lane.
 func (s *scheduler) endLarge(t *transfer) {
-	s.large -= queueCost(t.large.size + overhead)
+	s.largeCost -= queueCost(t.large.size + overhead)
 	s.largeCount--
 	s.lanes.close(t.large)
 	t.large = nil
 	t.wakeSender()
 	for {
 		s.overload.deferLate(&s.needLane)
-		if next := s.needLane.peek(); next == nil || !s.openLane(next.large) {
+		next := s.needLane.peek()
+		if next == nil {
+			return
+		}
+		if opened := s.openLane(next.large); !opened {
 			return
 		}
 		s.bulk.push(s.needLane.pop())
 	}
 }
 
-// openLane gives m a lane if it may have one.
+// openLane tries to give m a lane, and reports whether it did. On an overloaded link, m is interleaved only with frames
+// that are at least shortRatio times as large: interleaving frames of a similar size would make all of them late.
 func (s *scheduler) openLane(m *largeSend) bool {
-	similar := func(active *largeSend) bool { return active.size/shortRatio < m.size }
-	if s.overload.active() && slices.ContainsFunc(s.lanes.active, similar) {
+	notMuchLarger := func(active *largeSend) bool { return active.size/shortRatio < m.size }
+	if s.overload.active() && slices.ContainsFunc(s.lanes.active, notMuchLarger) {
 		return false
 	}
 	return s.lanes.open(m)
 }
 
-// requeue puts a transfer that is in no list at the end of the rotation, unless it is complete.
+// requeue puts t, which must be in no list, at the end of the bulk rotation, or into needLane if its next message
+// cannot get the lane that it needs. An empty transfer is complete, and is forgotten.
 func (s *scheduler) requeue(t *transfer) {
-	switch {
-	case t.empty():
+	if t.empty() {
 		s.forget(t)
-	case t.copies != nil, !s.framed, t.large.lane != 0:
-		s.bulk.push(t)
-	case (s.needLane.peek() == nil || t.large.short) && s.openLane(t.large):
-		s.bulk.push(t)
-	default:
-		s.needLane.push(t)
+		return
 	}
+	needsLane := s.framed && t.copies == nil && t.large.lane == 0
+	if !needsLane {
+		s.bulk.push(t)
+		return
+	}
+	// Only a short frame may overtake the frames that already wait for a lane.
+	if s.needLane.peek() == nil || t.large.short {
+		if opened := s.openLane(t.large); opened {
+			s.bulk.push(t)
+			return
+		}
+	}
+	s.needLane.push(t)
 }
 
-// track makes a transfer available under its call.
+// track indexes t by its call, so that [Link.Withdraw] can find it.
 func (s *scheduler) track(t *transfer, call Call) {
 	if s.calls == nil {
 		s.calls = make(map[Call]*transfer)
@@ -260,7 +301,7 @@ func (s *scheduler) track(t *transfer, call Call) {
 	s.calls[call] = t
 }
 
-// forget undoes track.
+// forget removes t from the index of calls, and stops its expiry timer.
 func (s *scheduler) forget(t *transfer) {
 	if t.call == (Call{}) {
 		return
@@ -280,7 +321,7 @@ func (s *scheduler) withdraw(t *transfer) {
 	t.unlist()
 	for len(t.records()) > 0 {
 		_, data := t.cutCopy()
-		s.copies -= queueCost(len(data) + overhead)
+		s.smallCost -= queueCost(len(data) + overhead)
 		s.backlog.add(-len(data))
 	}
 	t.trim()
@@ -307,6 +348,7 @@ func (s *scheduler) withdrawLarge(t *transfer) {
 
 // drop drops all messages that the flusher has not taken.
 func (s *scheduler) drop() {
+	// needLane is emptied first, because withdrawing a frame with a lane would pass the lane to a waiting frame.
 	for _, pop := range []func() *transfer{s.needLane.pop, s.control.pop, s.prompt.pop, s.bulk.pop} {
 		for t := pop(); t != nil; t = pop() {
 			s.withdraw(t)

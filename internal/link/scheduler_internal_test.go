@@ -146,7 +146,7 @@ func TestSchedulerDelivers(t *testing.T) {
 				t.Fatalf("transfer %d: %d messages arrived, which differ from the %d sent", i, len(got[i]), len(want[i]))
 			}
 		}
-		if s.copies != 0 || s.large != 0 || s.largeCount != 0 || s.prompt.bytes != 0 || s.backlog.bytes != 0 || len(s.lanes.active) != 0 || s.lanes.bytes != 0 || len(r.partial) != 0 {
+		if s.smallCost != 0 || s.largeCost != 0 || s.largeCount != 0 || s.prompt.bytes != 0 || s.backlog.bytes != 0 || len(s.lanes.active) != 0 || s.lanes.bytes != 0 || len(r.partial) != 0 {
 			t.Fatalf("in the end: %+v, with %d partial messages", s, len(r.partial))
 		}
 	})

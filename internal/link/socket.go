@@ -17,10 +17,12 @@ const (
 
 // configureSocket applies Config.SendBuffer to the socket below c, if there is one.
 func configureSocket(c net.Conn, sendBuffer int, framed bool) {
+	if sendBuffer < 0 {
+		return
+	}
 	socket := innermost(c)
 	_, unix := socket.(*net.UnixConn)
 	switch {
-	case sendBuffer < 0:
 	case sendBuffer > 0 && framed:
 		setBuffers(socket, sendBuffer)
 	case sendBuffer > 0:
@@ -28,7 +30,8 @@ func configureSocket(c net.Conn, sendBuffer int, framed bool) {
 	case unix:
 		setBuffers(socket, unixSendBuffer)
 	default:
-		// A system without the limit still tunes its buffers. A fixed size would cap the throughput instead.
+		// Where LimitUnsent is not supported, the system's own tuning remains. Falling back to a fixed buffer size
+		// would cap the throughput.
 		LimitUnsent(socket, maxUnsent)
 	}
 }

@@ -24,7 +24,8 @@ type socketReader struct {
 
 // init binds r to raw, the socket of c. raw may be nil.
 func (r *socketReader) init(c net.Conn, raw syscall.RawConn) {
-	r.conn, r.raw = c, raw
+	r.conn = c
+	r.raw = raw
 	r.attempt = r.tryRead
 }
 
@@ -37,7 +38,7 @@ func (r *socketReader) read(b *inputBuffer) (int, error) {
 	err := r.raw.Read(r.attempt)
 	switch {
 	case err != nil:
-		return 0, r.readError(errors.Unwrap(err)) // in place of a "raw-read" error
+		return 0, r.readError(errors.Unwrap(err)) // report a "read" error, as net.Conn does, not "raw-read"
 	case r.err != nil:
 		return 0, r.readError(os.NewSyscallError("read", r.err))
 	case r.n == 0:
@@ -46,7 +47,8 @@ func (r *socketReader) read(b *inputBuffer) (int, error) {
 	return r.n, nil
 }
 
-// tryRead reports false if there is nothing to read yet.
+// tryRead is the callback of RawConn.Read. It reports false if there is nothing to read yet, and RawConn.Read then
+// calls it again when the socket is readable.
 func (r *socketReader) tryRead(fd uintptr) bool {
 	for {
 		r.n, r.err = syscall.Read(int(fd), r.into.reserve(1))

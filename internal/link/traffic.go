@@ -11,7 +11,7 @@ import (
 type Traffic struct {
 	mu      sync.Mutex
 	open    map[*byteCounts]struct{}
-	in, out int64 // of the links that have ended
+	in, out int64 // totals of the links that have ended
 }
 
 // byteCounts is the traffic of one link.
@@ -39,7 +39,7 @@ func (t *Traffic) add(c *byteCounts) {
 	t.open[c] = struct{}{}
 }
 
-// remove replaces c by its final values.
+// remove stops tracking c, and adds its final values to the totals of the ended links.
 func (t *Traffic) remove(c *byteCounts) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -17,11 +17,15 @@ const (
 	maxChunkHeader = 2 + 3*binary.MaxVarintLen64
 )
 
-// unpacker is the consumer of a framed link. It splits websocket messages into frames for
-// the Handler. It is owned by the read goroutine.
+// unpacker is the consumer of a framed link. It splits each websocket message into frames, each of which is preceded by
+// its length as a varint. Chunks of large frames go to the assembler, and other frames to the Handler. Malformed input
+// is reported to the Handler, and does not close the link.
+//
+// The read goroutine owns the unpacker. The read loop may move to another goroutine after any frame, so the position in
+// the message is kept in rest, from where Resume continues.
 type unpacker struct {
 	h          Handler
-	limit      int64 // Config.MaxMessage
+	limit      int64 // current maximum frame size
 	discarding *atomic.Bool
 	lanes      assembler
 	inline     *inlineRunner
@@ -53,7 +57,8 @@ func (u *unpacker) Message(kind Kind, data []byte) bool {
 	return u.Resume()
 }
 
-// Resume implements consumer.
+// Resume implements consumer. It alternates between running the Handler's pending task and delivering the next frame.
+// It returns true at the end of the message, and false as soon as this goroutine must give up the read loop.
 func (u *unpacker) Resume() bool {
 	for u.inline.runPending() {
 		if len(u.rest) == 0 || u.discarding.Load() {
@@ -69,8 +74,10 @@ func (u *unpacker) Resume() bool {
 // Oversized reports a websocket message larger than valid frames require. If it starts
 // with a frame that should have been chunked, the error is attributed to that frame.
 func (u *unpacker) Oversized(_ Kind, data []byte, size int64) {
-	if first, n := binary.Uvarint(data); n > 0 && first > LargeMessage && first <= uint64(size) {
-		u.h.Malformed(data[n:], unchunkedError(first))
+	frameSize, n := binary.Uvarint(data)
+	startsWithLargeFrame := n > 0 && frameSize > LargeMessage && frameSize <= uint64(size)
+	if startsWithLargeFrame {
+		u.h.Malformed(data[n:], unchunkedError(frameSize))
 		return
 	}
 	u.recordError(fmt.Errorf("websocket message of %d bytes is too large: chunk frames over %d bytes, and split smaller frames across messages",

@@ -9,11 +9,13 @@ import (
 // two consecutive checks see no progress, so input waits for at most two intervals.
 const watchdogInterval = time.Millisecond
 
-// watchdog is the timer behind [Link.checkReader]. It runs only while an inline task may block the read loop, or
-// while the loop is parked.
+// watchdog is a one-shot timer that calls [reader.checkReader], so that input is never left unread for long. It is
+// needed in two situations: while an inline task may block the read loop (inline.go), and while the loop is parked so
+// that callers can read their own responses (callerread.go). A check restarts the timer if another check is needed.
 //
-// Starting the timer may wake a thread, and so may its expiry, which also costs a goroutine. So on a busy link it keeps
-// running and many messages share one expiry. On any other link it is stopped before it expires.
+// Starting the timer may wake a thread. Its expiry may too, and also costs a goroutine. So a busy link leaves the timer
+// running, and many messages share one start and one expiry. Any other link stops the timer before waiting for input,
+// which avoids the expiry.
 type watchdog struct {
 	timer *time.Timer
 	armed atomic.Bool
@@ -25,7 +27,9 @@ type watchdog struct {
 
 func (w *watchdog) init(check func()) {
 	w.timer = time.AfterFunc(time.Hour, func() {
-		w.armed.Store(false) // first, so that check sees the state of anyone who found the timer running
+		// A goroutine that finds armed set relies on this check. Clearing armed first ensures that the check observes
+		// what that goroutine has done.
+		w.armed.Store(false)
 		check()
 	})
 	w.timer.Stop()
@@ -48,7 +52,8 @@ func (w *watchdog) stop() {
 	}
 }
 
-// readerWaits is called before the reader waits for input, with the time of its last read.
+// readerWaits stops the timer unless the link is busy. The reader calls it before waiting for input, with the time of
+// its last read.
 func (w *watchdog) readerWaits(lastInput time.Duration) {
 	if lastInput != w.lastInput {
 		w.busy = lastInput-w.lastInput < watchdogInterval
