@@ -175,7 +175,7 @@ func (s *Server) dropHeldResults() bool {
 func (s *Server) flushLeaseUpdates(deadline context.Context) {
 	ctx, stop := context.WithTimeout(deadline, releaseGrace)
 	defer stop()
-	s.cluster.FlushLeaseUpdates(ctx)
+	s.cluster.Leases.Flush(ctx)
 }
 
 // abandon cancels all running functions and waits briefly for them, so that their callers

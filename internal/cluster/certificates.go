@@ -9,13 +9,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A node lists its certificates in its catalog. Once its own has expired, nobody can connect to ask it, but its open
-// links still carry gossip.
-
-// ownCertificates is what this node's catalog says of them. It is guarded by Cluster.mu.
+// ownCertificates holds the expiry dates that this node lists in its catalog. They travel by gossip because nobody can
+// connect to a node with an expired certificate to ask, whereas its open links keep working. The fields are guarded by
+// memberTable.mu.
 type ownCertificates struct {
 	list    []wire.Certificate // immutable
-	changed bool               // since the last announcement
+	changed bool               // list has changed since the last announcement
 }
 
 // takeChange returns the list if it has yet to be announced, and otherwise nil.
@@ -30,15 +29,27 @@ func (o *ownCertificates) takeChange() []wire.Certificate {
 // setCertificates schedules an announcement if this node's certificates have changed.
 func (c *Cluster) setCertificates(current health.Certificates) {
 	list := encodeCertificates(current)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.machine != nil && !slices.Equal(list, c.certificates.list) {
-		c.certificates = ownCertificates{list: list, changed: true}
-		c.dirty = true
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	if c.table.machine == nil {
+		return
+	}
+	if changed := c.announcer.setCertificates(list); changed {
 		c.schedule()
 	}
 }
 
+// setCertificates stores the list for the next announcement, unless it is unchanged. memberTable.mu must be held.
+func (a *announcer) setCertificates(list []wire.Certificate) (changed bool) {
+	if slices.Equal(list, a.certificates.list) {
+		return false
+	}
+	a.certificates = ownCertificates{list: list, changed: true}
+	a.dirty = true
+	return true
+}
+
+// encodeCertificates returns the certificates as a catalog lists them, sorted by use.
 func encodeCertificates(certificates health.Certificates) (list []wire.Certificate) {
 	encode := func(t time.Time) uint64 { return uint64(min(max(t.UnixMilli(), 0), wire.MaxCertificateMS)) }
 	for _, use := range slices.Sorted(maps.Keys(certificates)) {
@@ -48,7 +59,7 @@ func encodeCertificates(certificates health.Certificates) (list []wire.Certifica
 	return list
 }
 
-// setCertificates sets both maps from the list in a catalog.
+// setCertificates sets Certificates and CertificatesDue from the list in a catalog.
 func (m *MemberInfo) setCertificates(list []wire.Certificate) {
 	decode := func(ms uint64) time.Time { return time.UnixMilli(int64(ms)).UTC() }
 	certificates := make(health.Certificates)

@@ -39,19 +39,19 @@ func newTestCluster(t testing.TB) *Cluster {
 // stay consistent with the catalog.
 func TestUnreadableDelta(t *testing.T) {
 	c := newTestCluster(t)
-	m := c.ensureMember("A")
+	m := c.table.ensureMember("A")
 	m.name, m.offers.catalog = "a", &wire.Catalog{Functions: []wire.Offer{{Name: "f"}}}
-	c.syncRoutes(m)
+	c.catalogs.syncRoutes(m)
 	good, err := wire.AppendDelta(nil, &wire.Delta{Added: []wire.Offer{{Name: "ghost"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.updateCatalog(m, nil, []string{string(good), "\xff"})
+	c.catalogs.update(m, nil, []string{string(good), "\xff"})
 	if c.Routes.Has("ghost") {
 		t.Errorf("ghost has a route, and the catalog has %v", m.offers.catalog.Functions)
 	}
 	m.state = gossip.Dead
-	c.syncRoutes(m)
+	c.catalogs.syncRoutes(m)
 	if c.Routes.Has("f") {
 		t.Error("a dead node has a route")
 	}
@@ -75,13 +75,13 @@ func TestWatcherMerges(t *testing.T) {
 		{[]gossip.EventKind{gossip.Joined, gossip.Departed}, MemberDeparted},
 	} {
 		c := newTestCluster(t)
-		w := c.addWatcher()
-		m := c.ensureMember("A")
+		w := c.watchers.add()
+		m := c.table.ensureMember("A")
 		m.known = true
 		for _, kind := range test.events {
-			c.publish(kind, m)
+			c.watchers.publish(kind, m)
 		}
-		if e, ok := c.nextEvent(w); !ok || e.Kind != test.want {
+		if e, ok := c.watchers.nextEvent(w); !ok || e.Kind != test.want {
 			t.Errorf("%v: got %q, want %q", test.events, e.Kind, test.want)
 		}
 	}
@@ -91,11 +91,11 @@ func TestWatcherMerges(t *testing.T) {
 // their node.
 func TestWatcherForgets(t *testing.T) {
 	c := newTestCluster(t)
-	w := c.addWatcher()
+	w := c.watchers.add()
 	for _, id := range []string{"A", "B"} {
-		m := c.ensureMember(id)
+		m := c.table.ensureMember(id)
 		m.known = true
-		c.publish(gossip.Died, m)
+		c.watchers.publish(gossip.Died, m)
 	}
 	c.handleEvent(gossip.Event{Kind: gossip.Forgotten, ID: "A"}, new(effects))
 	if want := []string{"B"}; !slices.Equal(w.order, want) || len(w.events) != 1 {
@@ -128,10 +128,10 @@ func TestSharedAddress(t *testing.T) {
 // unused link is retired.
 func TestUnusedOfTwoLinks(t *testing.T) {
 	c := newTestCluster(t)
-	c.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
-	m := c.ensureMember("zz")
-	first := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 1, ended: make(chan struct{})}}
-	second := &fakeSession{Link: Link{cluster: c, member: m, gossiped: true, seq: 2, ended: make(chan struct{})}}
+	c.table.machine = gossip.New(0, gossip.Config{ID: c.node.ID, Rand: rand.New(rand.NewPCG(1, 1))})
+	m := c.table.ensureMember("zz")
+	first := &fakeSession{Link: Link{member: m, gossiped: true, seq: 1, ended: make(chan struct{})}}
+	second := &fakeSession{Link: Link{member: m, gossiped: true, seq: 2, ended: make(chan struct{})}}
 	for _, s := range []*fakeSession{first, second} {
 		s.Peer = rpc.New(nil, "", nil)
 	}
@@ -139,8 +139,8 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 	m.links = []*Link{&first.Link, &second.Link}
 	m.chooseBest(c.node.ID)
 	m.gossipLink = m.best.Load()
-	c.machine.LinkUp(0, m.ID)
-	c.retireUnused(m.ID, new(effects))
+	c.table.machine.LinkUp(0, m.ID)
+	c.table.retireUnused(m.ID, new(effects))
 	if m.best.Load() != &first.Link || m.gossipLink != &first.Link || !second.retired {
 		t.Errorf("gossip goes over link %d, calls over %d", m.gossipLink.seq, m.best.Load().seq)
 	}
@@ -150,12 +150,12 @@ func TestUnusedOfTwoLinks(t *testing.T) {
 // retired earlier would never close.
 func TestJoinedIsAccepted(t *testing.T) {
 	c := newTestCluster(t)
-	m := c.ensureMember("A")
+	m := c.table.ensureMember("A")
 	m.incarnation = 1
-	old := &fakeSession{Link: Link{cluster: c, member: m, ended: make(chan struct{})}}
+	old := &fakeSession{Link: Link{member: m, ended: make(chan struct{})}}
 	old.session = old
 	m.links = []*Link{&old.Link}
-	s := &fakeSession{Link: Link{cluster: c, dialed: true, ended: make(chan struct{})}}
+	s := &fakeSession{Link: Link{dialed: true, ended: make(chan struct{})}}
 	s.session = s
 	s.Peer = rpc.New(nil, "", nil)
 	old.mu.Lock() // blocks AddLink when it aborts old
@@ -164,11 +164,11 @@ func TestJoinedIsAccepted(t *testing.T) {
 	for m.best.Load() != &s.Link {
 		runtime.Gosched()
 	}
-	c.mu.Lock() // AddLink has released it
+	c.table.mu.Lock() // AddLink has released it
 	if !s.Peer.Accepted() {
 		t.Error("the link is used, and can't be retired")
 	}
-	c.mu.Unlock()
+	c.table.mu.Unlock()
 	old.mu.Unlock()
 	if err := <-joined; err != nil {
 		t.Error(err)

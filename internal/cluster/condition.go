@@ -2,96 +2,155 @@ package cluster
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
-	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
-// condition is how much of its cluster a node reaches. Its atomics are cheap enough for every call, and up to one tick out of
-// date. The other fields are guarded by Cluster.mu.
-type condition struct {
-	alone, outnumbered, incomplete, stalling atomic.Bool
+// A Condition is a snapshot of how much of its cluster a node reaches, as of the last step of the gossip machine.
+// Isolated implies CutOff, which implies MissesNodes.
+type Condition struct {
+	// Isolated means that the node has seeds but has reached no other node yet, or that it has lost all its peers, the
+	// last of which did not leave. The node still serves, but its view of the cluster may be incomplete.
+	Isolated bool
+	// CutOff means that the node is isolated, or has recently lost most of its cluster.
+	CutOff bool
+	// MissesNodes means that the node is isolated, or that another node has failed and has not been replaced.
+	MissesNodes bool
 
-	peersAlive atomic.Int64
-	whole      int64 // peersAlive when the cluster was last complete
-	forgotten  bool  // it is incomplete, although no failed member is listed any more
+	// Joining means that the node has neither finished its first exchange of catalogs nor given up on it. Until then,
+	// other providers of its functions should keep running. Once false, Joining stays false. See also
+	// [Cluster.AdvanceJoin].
+	Joining bool
+	// Stalling means that this process keeps pausing; see [gossip.Machine.Stalling].
+	Stalling bool
+	// HasNamesake means that another alive node has this node's name.
+	HasNamesake bool
+
+	// Alive is the number of nodes that this node reaches, including itself.
+	Alive int
+	// Shrunk is zero unless the cluster has lost nodes and has since forgotten all of them.
+	Shrunk Shrinkage
 }
 
-// Alone is like [Cluster.Isolated], but may be out of date.
-func (c *Cluster) Alone() bool { return c.condition.alone.Load() }
+// A Shrinkage compares the number of alive nodes before a loss with the number now.
+type Shrinkage struct{ From, To int }
 
-// CutOff reports whether this node is isolated, or has recently lost most of its cluster.
-func (c *Cluster) CutOff() bool { return c.Alone() || c.condition.outnumbered.Load() }
+// Condition returns the node's condition. It takes no lock and does not allocate, so every call may use it.
+func (c *Cluster) Condition() Condition { return *c.condition.published.Load() }
 
-// MissesNodes reports whether this node is isolated, or any other has failed and is not replaced.
-func (c *Cluster) MissesNodes() bool { return c.Alone() || c.condition.incomplete.Load() }
+// publishCondition updates the result of Condition. memberTable.mu must be held.
+func (c *Cluster) publishCondition() { c.condition.publish(c.Readiness.joining()) }
 
-// Alive returns the number of nodes that this one reaches, including itself.
-func (c *Cluster) Alive() int {
-	if c.Alone() {
-		return 1
+// A conditionTracker computes the [Condition].
+type conditionTracker struct {
+	node    *nodestate.State
+	table   *memberTable
+	seeds   *seeds
+	lineage *lineage
+
+	// published is read without a lock, so its value is replaced and never modified.
+	published atomic.Pointer[Condition]
+
+	// The remaining fields are guarded by memberTable.mu.
+	alive        int  // number of alive nodes, including this node
+	failed       int  // number of suspect or dead nodes that are still listed, and have no successor
+	fullSize     int  // the value of alive when no node was last missing
+	incomplete   bool // some node has failed and has not been replaced, even if it is forgotten by now
+	lastPeerDied bool // the latest member to go died rather than left
+	hasNamesake  bool
+	stalling     bool
+}
+
+func newConditionTracker(node *nodestate.State, table *memberTable, seeds *seeds, lineage *lineage) *conditionTracker {
+	ct := &conditionTracker{node: node, table: table, seeds: seeds, lineage: lineage, alive: 1, fullSize: 1}
+	ct.published.Store(&Condition{Joining: true, Alive: 1})
+	return ct
+}
+
+// publish replaces the snapshot if the condition has changed. memberTable.mu must be held.
+func (ct *conditionTracker) publish(joining bool) {
+	isolated := ct.isolated()
+	next := Condition{
+		Isolated:    isolated,
+		CutOff:      isolated || ct.failed > ct.alive,
+		MissesNodes: isolated || ct.incomplete,
+		Joining:     joining,
+		Stalling:    ct.stalling,
+		HasNamesake: ct.hasNamesake,
+		Alive:       ct.alive,
 	}
-	return 1 + int(c.condition.peersAlive.Load())
+	if isolated {
+		next.Alive = 1
+	}
+	if ct.incomplete && ct.failed == 0 {
+		next.Shrunk = Shrinkage{From: ct.fullSize, To: ct.alive}
+	}
+	if next != *ct.published.Load() {
+		changed := next // only this copy escapes, so a step that changes nothing does not allocate
+		ct.published.Store(&changed)
+	}
 }
 
-// Stalling reports whether this node keeps pausing; see [gossip.Machine.Stalling].
-func (c *Cluster) Stalling() bool { return c.condition.stalling.Load() }
-
-// updateCondition runs after each event of the gossip machine. c.mu must be held.
-func (c *Cluster) updateCondition(now time.Duration, fx *effects) {
-	c.condition.alone.Store(c.isolated())
-	stalling := c.machine.Stalling(now)
-	fx.stalled = !c.condition.stalling.Swap(stalling) && stalling
+// isolated computes [Condition.Isolated]. memberTable.mu must be held.
+func (ct *conditionTracker) isolated() bool {
+	if ct.table.hasLinks() {
+		return false
+	}
+	if !ct.lineage.hasMet() {
+		return ct.seeds.mayLeadToOthers()
+	}
+	// An alive member's link is only being replaced. If that had failed, the member would be suspect.
+	anyAlive := false
+	for _, m := range ct.table.members {
+		if !m.callable() {
+			continue
+		}
+		if m.state == gossip.Suspect {
+			return true
+		}
+		anyAlive = true
+	}
+	return !anyAlive && ct.lastPeerDied
 }
 
-// countFailures runs after membership events. It counts addresses, so that a restart makes up for a crash. c.mu must be held.
-func (c *Cluster) countFailures() {
-	failed := map[string]bool{c.node.URL(): false}
-	for _, m := range c.members {
+// setStalling records whether the process keeps pausing, and reports whether that has just begun. memberTable.mu must
+// be held.
+func (ct *conditionTracker) setStalling(stalling bool) (began bool) {
+	began = stalling && !ct.stalling
+	ct.stalling = stalling
+	return began
+}
+
+// memberGone records whether the latest member to go has died or left. memberTable.mu must be held.
+func (ct *conditionTracker) memberGone(died bool) { ct.lastPeerDied = died }
+
+// countMembers runs after membership events. It counts addresses rather than IDs, so that a restarted node makes up for
+// its crashed predecessor. memberTable.mu must be held.
+func (ct *conditionTracker) countMembers() {
+	aliveAt := map[string]bool{ct.node.URL(): true}
+	for _, m := range ct.table.members {
+		if !m.known || m.state == gossip.Left {
+			continue
+		}
 		address := m.ID
 		if len(m.urls) > 0 {
 			address = m.urls[0]
 		}
-		if _, seen := failed[address]; m.known && (m.state == gossip.Alive || !seen && m.state != gossip.Left) {
-			failed[address] = m.state != gossip.Alive
-		}
+		aliveAt[address] = aliveAt[address] || m.state == gossip.Alive
 	}
-	count := 0
-	for _, f := range failed {
-		count += toInt(f)
+	ct.alive = 0
+	for _, alive := range aliveAt {
+		ct.alive += toInt(alive)
 	}
-	s, peers := &c.condition, int64(len(failed)-count-1)
-	incomplete := count > 0 || s.incomplete.Load() && peers < s.whole // a partition may outlast the memory of its nodes
-	if !incomplete {
-		s.whole = peers
-	}
-	s.forgotten = incomplete && count == 0
-	s.incomplete.Store(incomplete)
-	s.outnumbered.Store(2*count > len(failed))
-	s.peersAlive.Store(peers)
-}
+	ct.failed = len(aliveAt) - ct.alive
 
-// HasPeerWith reports whether another node is alive and has all of the given resources.
-func (c *Cluster) HasPeerWith(resources []string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, m := range c.members {
-		if m.known && m.state == gossip.Alive && registry.ContainsAll(m.offers.base().Resources, resources) {
-			return true
-		}
+	// Gossip forgets dead members, but a partition may last longer. The cluster stays incomplete until it regains its
+	// size.
+	stillSmaller := ct.incomplete && ct.alive < ct.fullSize
+	ct.incomplete = ct.failed > 0 || stillSmaller
+	if !ct.incomplete {
+		ct.fullSize = ct.alive
 	}
-	return false
-}
-
-// Shrunk returns the number of nodes that this one reaches, and how many there were before some were lost and then forgotten.
-// Lost members that are still listed do not count as missing.
-func (c *Cluster) Shrunk() (alive, whole int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	s := &c.condition
-	if !s.forgotten {
-		return 0, 0
-	}
-	return 1 + int(s.peersAlive.Load()), 1 + int(s.whole)
+	ct.hasNamesake = ct.table.memberHasName(ct.node.Name(), ct.node.ID)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/health"
 )
 
-// Each process of a node is a member with its own ID, so a crash loop is a series of dead members. Gossip remembers those
-// for as long as their crashes are recent, and nothing else needs to be stored or sent.
+// Each process of a node is a member with its own ID, so a crash loop is a series of dead members. Gossip remembers
+// dead members for as long as their crashes are recent, and nothing else needs to be stored or sent.
 
 // maxDetectionDelay is how long after the start of its successor a process may be found gone. Members that were both
 // alive for longer are replicas that share a name or URL.
@@ -19,15 +19,19 @@ const maxDetectionDelay = 30 * time.Second
 // A run is one process of a node.
 type run struct {
 	*MemberInfo
-	seen time.Time // when this node learned of it; unlike the incarnation, that is comparable with Since
+
+	// seen is when this node learned of the process. Unlike the incarnation it is by the local clock, as Since is.
+	seen time.Time
 }
 
-// countCrashes sets RecentCrashes for the latest run of each node. It reorders runs.
+// countCrashes sets RecentCrashes for the latest run of each node. It sorts runs by start time. Each run takes over the
+// count of its predecessor, and adds one if it has died recently. For example, the runs dead, dead, alive at one URL
+// get the counts 0, 0, 2.
 func countCrashes(runs []run, now time.Time) {
 	slices.SortFunc(runs, func(a, b run) int {
 		return cmp.Or(cmp.Compare(a.Incarnation, b.Incarnation), strings.Compare(a.ID, b.ID))
 	})
-	var ended []run // without a successor so far, oldest first
+	var ended []run // runs that are not alive and have no successor so far, oldest first
 	for _, r := range runs {
 		if i := predecessor(ended, r); i >= 0 {
 			previous := ended[i]
@@ -47,13 +51,16 @@ func countCrashes(runs []run, now time.Time) {
 	}
 }
 
-// predecessor returns the index of the run that r has succeeded, or -1. That is the latest with its URLs, or else with
-// its name: a node with a default name gets a new one at each start, and one in a container may get a new address.
+// predecessor returns the index of the run that r has succeeded, or -1. It prefers the latest run with r's URLs, and
+// then the latest with r's name. Both are needed: a default name changes at each start, and a container's address may
+// change too.
 func predecessor(ended []run, r run) int {
 	named := -1
 	for i, e := range slices.Backward(ended) {
+		if e.Since.Sub(r.seen) > maxDetectionDelay {
+			continue // e ran concurrently with r, so it is a replica
+		}
 		switch {
-		case e.Since.Sub(r.seen) > maxDetectionDelay:
 		case len(r.URLs) > 0 && slices.Equal(e.URLs, r.URLs):
 			return i
 		case named < 0 && e.Name == r.Name:

@@ -5,31 +5,30 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/departure"
-	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// departureRelays is the number of nodes that list all departures. If every node did, each would change every catalog.
+// departureRelays is the number of nodes whose catalogs list the departures (lost providers) of the whole cluster. If
+// all nodes listed them, each departure would change every catalog.
 const departureRelays = 3
 
-// memberView implements [departure.Members]. Cluster.mu is held whenever the record uses it.
-type memberView struct{ c *Cluster }
-
-// Follows implements [departure.Members].
-func (v memberView) Follows(id string, incarnation uint64) bool {
-	if id == v.c.node.ID {
-		return incarnation == v.ownIncarnation()
+// Follows implements [departure.Members]. It reports whether the given process is this node, or a member whose catalog
+// is in the routing table. memberTable.mu must be held.
+func (t *memberTable) Follows(id string, incarnation uint64) bool {
+	if id == t.node.ID {
+		return incarnation == t.ownIncarnation()
 	}
-	m := v.c.members[id]
+	m := t.members[id]
 	return m != nil && m.routed && m.gossipIncarnation == incarnation
 }
 
-// IsRelay reports whether this node is among the oldest departureRelays. Nodes that join never displace them, so a
-// relay always has had the time to learn what it relays.
-func (v memberView) IsRelay() bool {
-	own, older := v.ownIncarnation(), 0
-	for id, m := range v.c.members {
-		if m.callable() && cmp.Or(cmp.Compare(m.gossipIncarnation, own), strings.Compare(id, v.c.node.ID)) < 0 {
+// IsRelay implements [departure.Members]. The oldest departureRelays nodes are the relays. A node that joins never
+// displaces one, so a relay has always had time to learn the departures that it lists. memberTable.mu must be held.
+func (t *memberTable) IsRelay() bool {
+	own := t.ownIncarnation()
+	older := 0
+	for id, m := range t.members {
+		if m.callable() && cmp.Or(cmp.Compare(m.gossipIncarnation, own), strings.Compare(id, t.node.ID)) < 0 {
 			older++
 		}
 		if older == departureRelays {
@@ -39,54 +38,38 @@ func (v memberView) IsRelay() bool {
 	return true
 }
 
-func (v memberView) ownIncarnation() uint64 {
-	self, _ := v.c.machine.Member(v.c.node.ID)
+func (t *memberTable) ownIncarnation() uint64 {
+	self, _ := t.machine.Member(t.node.ID)
 	return uint64(self.Incarnation)
 }
 
-// asProvider identifies m in the record of departures. Cluster.mu must be held.
+// asProvider identifies m in the record of departures. memberTable.mu must be held.
 func (m *Member) asProvider() departure.Node {
 	return departure.Node{ID: m.ID, Name: m.name, Incarnation: m.gossipIncarnation}
 }
 
-// recordState updates the departures after an event about m, before its catalog is dropped. c.mu must be held.
-func (c *Cluster) recordState(m *Member) {
-	switch {
-	case m.callable():
-		c.Departures.NodeLive(m.asProvider())
-	case m.routed:
-		cause := wire.NodeDied
-		if m.state == gossip.Left {
-			cause = wire.NodeLeft
-		}
-		c.Departures.NodeGone(m.asProvider(), cause, m.offers.all(), func() { c.removeRoutes(m) })
-	case m.state == gossip.Left:
-		c.Departures.NodeNotDead(m.ID)
-	}
-	c.dirty = c.dirty || c.Departures.NeedsAnnouncement()
-}
-
 // MissingShards is [departure.Record.MissingShards], at a moment when the record and the routes agree.
 func (c *Cluster) MissingShards(function, node string, required []string) map[string]departure.Departure {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
 	return c.Departures.MissingShards(function, node, required)
 }
 
-// sendOutages tells a node that joins which providers have gone.
-func (l *Link) sendOutages() {
-	outages := l.cluster.Departures.Outages()
+// sendOutages notifies a joining node of the functions that have lost their providers, so that its errors can tell an
+// outage from an unknown name.
+func (c *Cluster) sendOutages(l *Link) {
+	outages := c.Departures.Outages()
 	if len(outages) == 0 {
 		return
 	}
-	if encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Absences: outages}); err == nil { // they came from valid catalogs
-		l.sendGossip(&wire.Gossip{Outages: string(encoded)})
+	if encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Absences: outages}); err == nil { // entries of valid catalogs always encode
+		c.sendGossip(l, &wire.Gossip{Outages: string(encoded)})
 	}
 }
 
 // learnOutages handles [wire.Gossip.Outages]. They only improve errors, so invalid ones are ignored.
-func (l *Link) learnOutages(encoded string) {
+func (c *Cluster) learnOutages(encoded string) {
 	if catalog, err := wire.DecodeCatalog(encoded); err == nil {
-		l.cluster.Departures.LearnOutages(catalog.Absences)
+		c.Departures.LearnOutages(catalog.Absences)
 	}
 }

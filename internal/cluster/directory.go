@@ -20,31 +20,31 @@ type directoryEntry struct {
 }
 
 // dropDirectory must be called when a member is added or removed, or its name, URLs, state or incarnation
-// change. c.mu must be held.
-func (c *Cluster) dropDirectory() { c.directory.Store(nil) }
+// change. memberTable.mu must be held.
+func (t *memberTable) dropDirectory() { t.directory.Store(nil) }
 
 // lookUp returns the current directory. Only the first call after a change takes the lock.
-func (c *Cluster) lookUp() *directory {
-	if d := c.directory.Load(); d != nil {
+func (t *memberTable) lookUp() *directory {
+	if d := t.directory.Load(); d != nil {
 		return d
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if d := c.directory.Load(); d != nil {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if d := t.directory.Load(); d != nil {
 		return d
 	}
-	d := &directory{make(map[string]directoryEntry, len(c.members)), make(map[string]*Member, len(c.members))}
-	for id, m := range c.members {
+	d := &directory{make(map[string]directoryEntry, len(t.members)), make(map[string]*Member, len(t.members))}
+	for id, m := range t.members {
 		d.byID[id] = m.directoryEntry()
 		if best := d.byName[m.name]; best == nil || m.preferredTo(best) {
 			d.byName[m.name] = m
 		}
 	}
-	c.directory.Store(d)
+	t.directory.Store(d)
 	return d
 }
 
-// directoryEntry describes m. Cluster.mu must be held.
+// directoryEntry describes m. memberTable.mu must be held.
 func (m *Member) directoryEntry() directoryEntry {
 	e := directoryEntry{member: m, name: m.name, state: gossip.Alive}
 	if m.known {
@@ -57,39 +57,62 @@ func (m *Member) directoryEntry() directoryEntry {
 }
 
 // ByID returns the member with the given ID, or nil.
-func (c *Cluster) ByID(id string) *Member { return c.lookUp().byID[id].member }
+func (c *Cluster) ByID(id string) *Member {
+	return c.table.byID(id)
+}
+
+// byID implements [Cluster.ByID].
+func (t *memberTable) byID(id string) *Member { return t.lookUp().byID[id].member }
 
 // Find returns the member with the given ID or, failing that, name; or nil. Among members with the
 // same name it prefers the healthiest, then the most recently started.
 func (c *Cluster) Find(node string) *Member {
-	d := c.lookUp()
+	d := c.table.lookUp()
 	return cmp.Or(d.byID[node].member, d.byName[node])
 }
 
 // StateOf returns the state of the node with the given ID. An unknown node counts as alive.
-func (c *Cluster) StateOf(id string) gossip.State {
-	if e, ok := c.lookUp().byID[id]; ok {
+func (c *Cluster) StateOf(id string) gossip.State { return c.table.stateOf(id) }
+
+// NodeName returns the name of the node with the given ID, or the ID if the name is unknown.
+func (c *Cluster) NodeName(id string) string { return cmp.Or(c.table.lookUp().byID[id].name, id) }
+
+// NameOf returns m's name.
+func (c *Cluster) NameOf(m *Member) string {
+	return c.table.nameOf(m)
+}
+
+// nameOf implements [Cluster.NameOf].
+func (t *memberTable) nameOf(m *Member) string {
+	name, _ := t.address(m)
+	return name
+}
+
+// Address returns m's name and its first URL, if any.
+func (c *Cluster) Address(m *Member) (name, url string) { return c.table.address(m) }
+
+// stateOf implements [Cluster.StateOf].
+func (t *memberTable) stateOf(id string) gossip.State {
+	if e, ok := t.lookUp().byID[id]; ok {
 		return e.state
 	}
 	return gossip.Alive
 }
 
-// NodeName returns the name of the node with the given ID, or the ID if the name is unknown.
-func (c *Cluster) NodeName(id string) string { return cmp.Or(c.lookUp().byID[id].name, id) }
-
-// NameOf returns m's name.
-func (c *Cluster) NameOf(m *Member) string {
-	name, _ := c.Address(m)
-	return name
-}
-
-// Address returns m's name and its first URL, if any.
-func (c *Cluster) Address(m *Member) (name, url string) {
-	e := c.lookUp().byID[m.ID]
-	if e.member != m { // it was removed
-		c.mu.Lock()
-		defer c.mu.Unlock()
+// address implements [Cluster.Address].
+func (t *memberTable) address(m *Member) (name, url string) {
+	e := t.lookUp().byID[m.ID]
+	if e.member != m { // m is no longer in the table
+		t.mu.Lock()
+		defer t.mu.Unlock()
 		e = m.directoryEntry()
 	}
 	return e.name, e.url
+}
+
+// ResourcesOf returns the locs that apply to all functions of m. The slice must not be modified.
+func (c *Cluster) ResourcesOf(m *Member) []string {
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	return m.offers.base().Resources
 }

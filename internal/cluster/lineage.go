@@ -9,13 +9,23 @@ import (
 
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A seed may lead to any node, because the operator has named it. Any other address may have passed to another cluster
-// with the same ID, so an unknown node there must have a founder or a hint in common with this one. That prevents
-// accidents; keeping intruders out is the job of credentials.
+// lineage tells this node's cluster from another one with the same cluster ID and credentials.
+//
+// A seed may lead to any node, because the operator has named it. But nodes also dial the addresses of former members,
+// which may have passed to another cluster. An unknown node at such an address must share a founder or a hint with this
+// node; see founders and hints. The rule prevents accidental merges. Keeping intruders out is the job of credentials.
+type lineage struct {
+	node  *nodestate.State
+	table *memberTable
+	seeds *seeds
+
+	founders founders // guarded by memberTable.mu
+}
 
 // maxFounders is more than 1 so that a node with a slow clock does not displace all that two nodes share.
 const maxFounders = 4
@@ -39,8 +49,9 @@ func (list *founders) has(f wire.Founder) bool {
 	return slices.ContainsFunc(*list, func(own wire.Founder) bool { return own.Node == f.Node })
 }
 
-// hasMet reports whether this node has ever had a link to another that both have accepted. c.mu must be held.
-func (c *Cluster) hasMet() bool { return len(c.founders) > 1 }
+// hasMet reports whether this node has ever had a link that both ends accepted. The founders show this, because they
+// start with only this node and gain the first peer. memberTable.mu must be held.
+func (ln *lineage) hasMet() bool { return len(ln.founders) > 1 }
 
 // isStarting reports whether the sender of h may have yet to reach its seeds. It compares two clocks, so nothing
 // important may depend on it.
@@ -50,22 +61,28 @@ func isStarting(h *wire.Hello) bool {
 
 // Introduce adds to this node's HELLO what a dialer needs to recognize its cluster.
 func (c *Cluster) Introduce(h *wire.Hello) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	h.Founders = c.founders
+	c.lineage.introduce(h)
+}
+
+// introduce implements [Cluster.Introduce].
+func (ln *lineage) introduce(h *wire.Hello) {
+	ln.table.mu.Lock()
+	defer ln.table.mu.Unlock()
+	h.Founders = ln.founders
 	name := ""
-	if !c.hasMet() && c.seeds.allTried() {
-		name = c.node.Name()
+	if !ln.hasMet() && ln.seeds.allTried() {
+		name = ln.node.Name()
 	}
-	h.Hints = c.hints(name, !c.hasMet())
+	h.Hints = ln.hints(name, !ln.hasMet())
 	h.Hints = h.Hints[:min(len(h.Hints), wire.MaxHints)]
 }
 
-// hints returns what a node that has restarted without finding its cluster has in common with that: the name of its
-// predecessor, if not empty, and the seeds that lead nowhere. A seed that works shows nothing, because its name may mean
-// something else in another namespace. Names that do not resolve count only if asked for, because an outage of DNS hits
-// all clusters at once. c.mu must be held.
-func (c *Cluster) hints(name string, unresolved bool) (hashes []uint64) {
+// hints returns hashes of what a node that has restarted without finding its cluster still has in common with the
+// cluster: the name of its predecessor (name, unless empty) and the seeds that lead nowhere.
+//
+// A seed that works is no hint, because its name may mean something else in another namespace. Seed names that do not
+// resolve count only if unresolved is set, because a DNS outage hits all clusters at once. memberTable.mu must be held.
+func (ln *lineage) hints(name string, unresolved bool) (hashes []uint64) {
 	add := func(text string) {
 		sum := sha256.Sum256([]byte(text)) // the query of a seed may be secret
 		hashes = append(hashes, binary.LittleEndian.Uint64(sum[:]))
@@ -74,7 +91,7 @@ func (c *Cluster) hints(name string, unresolved bool) (hashes []uint64) {
 		add("name " + name)
 	}
 	working := make(map[string]bool) // IDs and URLs
-	for id, m := range c.members {
+	for id, m := range ln.table.members {
 		if m.callable() {
 			working[id] = true
 			for _, url := range m.urls {
@@ -82,12 +99,14 @@ func (c *Cluster) hints(name string, unresolved bool) (hashes []uint64) {
 			}
 		}
 	}
-	for _, url := range c.seeds.all() {
-		if o, tried := c.seeds.outcomes[url]; tried && !working[o.node] && !working[url] && !IsSelf(o.err) {
-			add("seed " + c.seeds.hosts[url] + " " + url)
+	for _, url := range ln.seeds.all() {
+		outcome, tried := ln.seeds.outcomes[url]
+		leadsToMember := working[outcome.node] || working[url]
+		if tried && !leadsToMember && !IsSelf(outcome.err) {
+			add("seed " + ln.seeds.hosts[url] + " " + url)
 		}
 	}
-	for seedName := range c.seeds.failures {
+	for seedName := range ln.seeds.failures {
 		if unresolved && seedName != config.PeersFuncURL {
 			add("seed " + seedName)
 		}
@@ -95,32 +114,33 @@ func (c *Cluster) hints(name string, unresolved bool) (hashes []uint64) {
 	return hashes
 }
 
-// checkRelated rejects the node that has responded to d at an address other than a seed's, unless it belongs to this cluster.
-func (c *Cluster) checkRelated(d gossip.Dial, h *wire.Hello) *rpcerr.Error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.machine == nil { // AddLink rejects it
+// checkRelated rejects the node that has responded to d at an address other than a seed's, unless it belongs to this
+// cluster.
+func (ln *lineage) checkRelated(d gossip.Dial, h *wire.Hello) *rpcerr.Error {
+	ln.table.mu.Lock()
+	defer ln.table.mu.Unlock()
+	if ln.table.machine == nil { // the cluster is closed, so AddLink rejects the link
 		return nil
 	}
-	_, known := c.machine.Member(h.Node)
-	if known || h.Node == d.Node || slices.ContainsFunc(h.Founders, c.founders.has) {
+	_, known := ln.table.machine.Member(h.Node)
+	if known || h.Node == d.Node || slices.ContainsFunc(h.Founders, ln.founders.has) {
 		return nil
 	}
 	name := d.FormerName
-	if m := c.members[d.Node]; m != nil {
+	if m := ln.table.members[d.Node]; m != nil {
 		name = m.name
 	}
-	if c.nameInUse(name, d.Node) { // its successor is elsewhere
+	if ln.table.nameInUse(name, d.Node) { // the former member's successor runs elsewhere, so the name is no hint
 		name = ""
 	}
-	if slices.ContainsFunc(c.hints(name, true), func(hint uint64) bool { return slices.Contains(h.Hints, hint) }) {
+	if slices.ContainsFunc(ln.hints(name, true), func(hint uint64) bool { return slices.Contains(h.Hints, hint) }) {
 		return nil
 	}
 	code := rpcerr.WrongCluster
-	if isStarting(h) {
+	if isStarting(h) { // the node may yet join through its seeds, so the rejection is not final
 		code = rpcerr.Unavailable
 	}
 	return rpcerr.New(code, rpcerr.ExecutedNo,
 		"node %q has an address that node %q knew, but belongs to another cluster; to merge the two, list one as a peer of the other",
-		h.Name, c.node.Name())
+		h.Name, ln.node.Name())
 }

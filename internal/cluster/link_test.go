@@ -13,7 +13,7 @@ import (
 
 func addLink(t *testing.T, c *Cluster, id string, incarnation int64, dialed bool) *fakeSession {
 	t.Helper()
-	s := &fakeSession{Link: Link{cluster: c, dialed: dialed, Peer: rpc.New(nil, "", nil), ended: make(chan struct{})}}
+	s := &fakeSession{Link: Link{dialed: dialed, Peer: rpc.New(nil, "", nil), ended: make(chan struct{})}}
 	s.session = s
 	if err := c.AddLink(&s.Link, &wire.Hello{Node: id, Incarnation: incarnation}); err != nil {
 		t.Fatal(err)
@@ -25,7 +25,7 @@ func TestSimultaneousDialsKeepLinkOfLowerID(t *testing.T) {
 	for _, id := range []string{"a", "z"} { // below and above the local ID
 		c := newTestCluster(t)
 		keep, drop := addLink(t, c, id, 1, false), addLink(t, c, id, 1, true)
-		keep.Gossip(new(wire.Gossip), 0)
+		c.HandleGossip(&keep.Link, new(wire.Gossip), 0)
 		if c.node.ID < id {
 			keep, drop = drop, keep
 		}
@@ -47,13 +47,13 @@ func TestLinkLifecycle(t *testing.T) {
 		want []string
 	}{
 		{"unconfirmed", func() {}, nil},
-		{"gossip", func() { s.Gossip(new(wire.Gossip), 0) }, []string{"a"}},
+		{"gossip", func() { c.HandleGossip(&s.Link, new(wire.Gossip), 0) }, []string{"a"}},
 		{"silent", func() { c.markSilent("a", new(effects)) }, nil},
-		{"resumed", s.ActivityResumed, []string{"a"}},
+		{"resumed", func() { c.ActivityResumed(&s.Link) }, []string{"a"}},
 		{"retired", func() { c.RetireLink(&s.Link) }, nil},
 	} {
 		step.do()
-		if got := c.LinkedNodes(); !slices.Equal(got, step.want) {
+		if got := c.List.LinkedNodes(); !slices.Equal(got, step.want) {
 			t.Errorf("%s: LinkedNodes = %q, want %q", step.name, got, step.want)
 		}
 	}
@@ -110,9 +110,9 @@ func TestBestLinkStaysVisible(t *testing.T) {
 	go func() {
 		defer close(done)
 		for range 20_000 {
-			c.mu.Lock()
+			c.table.mu.Lock()
 			m.chooseBest(c.node.ID)
-			c.mu.Unlock()
+			c.table.mu.Unlock()
 		}
 	}()
 	defer func() { <-done }()

@@ -15,7 +15,7 @@ import (
 )
 
 func addMember(c *Cluster, id string, state gossip.State, resources ...string) *Member {
-	m := c.ensureMember(id)
+	m := c.table.ensureMember(id)
 	m.name, m.urls, m.known, m.state = id, []string{"ws://" + id + ".invalid"}, true, state
 	m.offers.catalog = &wire.Catalog{Resources: resources, Functions: []wire.Offer{{Name: "f", Locs: []string{"data"}}}}
 	return m
@@ -39,13 +39,13 @@ func TestOnlyCallableMembersProvide(t *testing.T) {
 	alive, suspect := addMember(c, "a", gossip.Alive, "gpu"), addMember(c, "b", gossip.Suspect, "gpu")
 	addMember(c, "c", gossip.Dead, "gpu")
 	addMember(c, "d", gossip.Alive)
-	for _, m := range c.members {
-		c.syncRoutes(m)
+	for _, m := range c.table.members {
+		c.catalogs.syncRoutes(m)
 	}
-	if got, want := c.Count(), (MemberCounts{Alive: 3, Suspect: 1, Dead: 1}); got != want {
+	if got, want := c.List.Count(), (MemberCounts{Alive: 3, Suspect: 1, Dead: 1}); got != want {
 		t.Errorf("Count = %+v, want %+v", got, want)
 	}
-	got, err := c.Providers(false, "f", "data", "gpu")
+	got, err := c.List.Providers(false, "f", "data", "gpu")
 	if want := []Provider{{"a", "a"}, {"b", "b"}}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("Providers = %v, %v; want %v", got, err, want)
 	}
@@ -65,13 +65,13 @@ func TestOnlyCallableMembersProvide(t *testing.T) {
 func TestReferralsAreLimitedAndBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, network := newTestCluster(t), new(fakeNetwork)
-		c.network = network
-		c.mu.Lock()
+		c.setNetwork(network)
+		c.table.mu.Lock()
 		for i := range maxReferrals + 2 {
 			addMember(c, strconv.Itoa(i), gossip.Alive)
-			c.updateReferrals()
+			c.referrals.update()
 		}
-		c.mu.Unlock()
+		c.table.mu.Unlock()
 		<-time.After(2 * referralDelay)
 		if n, sent := len(c.Referrals()), network.referrals.Load(); n != maxReferrals || sent != 1 {
 			t.Errorf("sent %d referrals %d times, want %d once", n, sent, maxReferrals)

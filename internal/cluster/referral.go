@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/nodestate"
 )
 
 const (
@@ -14,33 +14,51 @@ const (
 	referralDelay    = time.Second // batches changes
 )
 
+// A referralPool holds the members whose URLs this node advertises to its clients. A member stays in the pool as long
+// as it is eligible, because each change sends a message to every client.
+type referralPool struct {
+	node          *nodestate.State
+	tasks         *tasks
+	table         *memberTable
+	notifyClients func() // Network.SendReferrals; set by Cluster.Start
+
+	// The remaining fields are guarded by memberTable.mu.
+	advertised    []*Member
+	notifyPending bool // notifyLater is waiting for referralDelay
+}
+
 // Referrals returns the URLs of some other nodes, so that a client configured with only this node's
 // URL can fail over. Each call returns a new sample in random order, so that the clients spread out
 // even if they try the URLs in order.
-func (c *Cluster) Referrals() (urls []string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	order := rand.Perm(len(c.referrals))
+func (c *Cluster) Referrals() []string {
+	return c.referrals.sample()
+}
+
+// sample implements [Cluster.Referrals].
+func (p *referralPool) sample() (urls []string) {
+	p.table.mu.Lock()
+	defer p.table.mu.Unlock()
+	order := rand.Perm(len(p.advertised))
 	for _, i := range order[:min(len(order), maxReferrals)] {
-		urls = append(urls, c.referrals[i].urls[0])
+		urls = append(urls, p.advertised[i].urls[0])
 	}
 	return urls
 }
 
-// updateReferrals selects the members to advertise and notifies clients if they changed. c.mu must
+// update selects the members to advertise and notifies clients if they changed. memberTable.mu must
 // be held.
 //
 // A node with an authorizer advertises none: clients may not be allowed to know the other nodes, or
 // this node may be the only one that guards them.
-func (c *Cluster) updateReferrals() {
-	if c.node.Options.AuthorizesCalls() {
+func (p *referralPool) update() {
+	if p.node.Options.AuthorizesCalls() {
 		return
 	}
 	eligible := func(m *Member) bool {
-		return m.known && len(m.urls) > 0 && (m.state == gossip.Alive || m.state == gossip.Suspect)
+		return m.callable() && len(m.urls) > 0
 	}
-	kept := slices.DeleteFunc(slices.Clone(c.referrals), func(m *Member) bool { return !eligible(m) })
-	for _, m := range c.members { // map order is random, so nodes advertise different members
+	kept := slices.DeleteFunc(slices.Clone(p.advertised), func(m *Member) bool { return !eligible(m) })
+	for _, m := range p.table.members { // map order is random, so nodes advertise different members
 		if len(kept) == referralPoolSize {
 			break
 		}
@@ -48,25 +66,25 @@ func (c *Cluster) updateReferrals() {
 			kept = append(kept, m)
 		}
 	}
-	if slices.Equal(kept, c.referrals) {
+	if slices.Equal(kept, p.advertised) {
 		return
 	}
-	c.referrals = kept
-	if !c.referralsPending {
-		c.referralsPending = true
-		c.goroutines.Go(c.sendReferrals)
+	p.advertised = kept
+	if !p.notifyPending {
+		p.notifyPending = true
+		p.tasks.goroutines.Go(p.notifyLater)
 	}
 }
 
-// sendReferrals notifies all clients after referralDelay.
-func (c *Cluster) sendReferrals() {
+// notifyLater notifies all clients after referralDelay.
+func (p *referralPool) notifyLater() {
 	select {
 	case <-time.After(referralDelay):
-	case <-c.dialCtx.Done():
+	case <-p.tasks.ctx.Done():
 		return
 	}
-	c.mu.Lock()
-	c.referralsPending = false
-	c.mu.Unlock()
-	c.network.SendReferrals()
+	p.table.mu.Lock()
+	p.notifyPending = false
+	p.table.mu.Unlock()
+	p.notifyClients()
 }

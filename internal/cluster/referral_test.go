@@ -15,13 +15,13 @@ func TestEachClientGetsItsOwnReferrals(t *testing.T) {
 	for _, members := range []int{3, 5 * maxReferrals, 2 * referralPoolSize} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newTestCluster(t)
-			c.network = new(fakeNetwork)
-			c.mu.Lock()
+			c.setNetwork(new(fakeNetwork))
+			c.table.mu.Lock()
 			for i := range members {
 				addMember(c, strconv.Itoa(i), gossip.Alive)
 			}
-			c.updateReferrals()
-			c.mu.Unlock()
+			c.referrals.update()
+			c.table.mu.Unlock()
 			<-time.After(2 * referralDelay)
 
 			first := make(map[string]bool)

@@ -26,9 +26,24 @@ const maxConnects = 3
 // ErrNoLink reports that a call was not sent because there is no link to its target.
 var ErrNoLink = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "connection to node lost")
 
+// A sender delivers requests to members. It prefers an existing link, then a new link, and then a relay: a third node
+// that forwards the request. Relays are chosen among the target's monitors, the nodes that stay connected to the target
+// in order to detect its failure. A sender has no state of its own, and takes no lock if the target has a link.
+type sender struct {
+	table  *memberTable
+	dialer *dialer
+}
+
 // Send sends a request to m and returns the response. It uses an existing link, a new link or a
 // relay.
 func (c *Cluster) Send(
+	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
+) (*wire.Response, error) {
+	return c.sender.send(ctx, m, r, q, receiver)
+}
+
+// send implements [Cluster.Send].
+func (s *sender) send(
 	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
 ) (*wire.Response, error) {
 	r.Repeatable = r.Repeatable || r.Fetch != nil
@@ -39,8 +54,9 @@ func (c *Cluster) Send(
 		}
 		m.awaitRemoval(ctx)
 	}
-	relays := c.relays(m, q, r.Fetch != nil)
-	response, linked, err := c.sendDirect(ctx, m, r, receiver, len(relays) > 0 && relays[0].best.Load() != nil)
+	relays := s.relays(m, q, r.Fetch != nil)
+	hasLinkedRelay := len(relays) > 0 && relays[0].best.Load() != nil
+	response, linked, err := s.sendDirect(ctx, m, r, receiver, hasLinkedRelay)
 	if linked {
 		return response, err
 	}
@@ -50,18 +66,21 @@ func (c *Cluster) Send(
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		if !serves(c.StateOf(m.ID), r.Fetch != nil) { // it went away while earlier relays tried
+		if !serves(s.table.stateOf(m.ID), r.Fetch != nil) { // m went away while earlier relays tried
 			break
 		}
-		stopped := response != nil && c.StateOf(m.ID) == gossip.Left // probably, so a dial is not worth its timeout
-		relayed, linked, relayErr := c.sendDirect(ctx, relay, r, receiver, stopped)
+		// If m has left and one relay has failed to reach it, m has probably stopped. A dial to the next relay is then
+		// not worth its full timeout.
+		stopped := response != nil && s.table.stateOf(m.ID) == gossip.Left
+		relayed, linked, relayErr := s.sendDirect(ctx, relay, r, receiver, stopped)
 		if !linked {
 			continue
 		}
-		response, err = relayed, relayErr
+		response = relayed
+		err = relayErr
 		// Another monitor may have a link to m. Only the originating node tries several relays; a
 		// node that received a forwarded request tries one.
-		if q.Hops > 0 || ctx.Err() != nil || !c.relayFailed(m, response, err) {
+		if q.Hops > 0 || ctx.Err() != nil || !s.relayFailed(m, response, err) {
 			break
 		}
 	}
@@ -69,7 +88,7 @@ func (c *Cluster) Send(
 		return response, err
 	}
 	r.Node = originalNode // no relay was available
-	response, _, err = c.sendDirect(ctx, m, r, receiver, false)
+	response, _, err = s.sendDirect(ctx, m, r, receiver, false)
 	return response, err
 }
 
@@ -77,11 +96,11 @@ func (c *Cluster) Send(
 //
 // A new link may be gone before the request is sent. If two nodes dial each other at once, one of them learns that its
 // link is the duplicate before the other link is confirmed.
-func (c *Cluster) sendDirect(
+func (s *sender) sendDirect(
 	ctx context.Context, m *Member, r *wire.Request, receiver rpc.Receiver, canRelay bool,
 ) (_ *wire.Response, linked bool, _ error) {
 	for range maxConnects {
-		if err := c.connect(ctx, m, canRelay); err != nil {
+		if err := s.dialer.connect(ctx, m, canRelay); err != nil {
 			return nil, false, err
 		}
 		response, err := m.Do(ctx, r, receiver)
@@ -118,8 +137,8 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 		}
 		l.uses.Add(1)
 		response, err := l.Peer.Do(ctx, r, receiver)
-		if err == nil || !errors.Is(err, link.ErrClosed) ||
-			rpcerr.From(err).Executed != rpcerr.ExecutedNo || ctx.Err() != nil {
+		unsent := err != nil && errors.Is(err, link.ErrClosed) && rpcerr.From(err).Executed == rpcerr.ExecutedNo
+		if !unsent || ctx.Err() != nil {
 			return response, err
 		}
 		before = l
@@ -127,45 +146,51 @@ func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver)
 }
 
 // relays returns the nodes that may relay a request to m, in the order in which to try them.
-func (c *Cluster) relays(m *Member, q *route.Query, fetch bool) []*Member {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (s *sender) relays(m *Member, q *route.Query, fetch bool) []*Member {
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
 	if q.Hops >= MaxRelays || !serves(m.state, fetch) {
 		return nil
 	}
-	return c.monitorsOf(m, q)
+	return s.monitorsOf(m, q)
 }
 
-// serves reports whether a node in the given state takes a call or a fetch. A draining node takes only the latter.
+// serves reports whether a node in the given state accepts a request. A draining node accepts only fetches of the
+// results that it holds.
 func serves(state gossip.State, fetch bool) bool {
 	return state != gossip.Dead && (state != gossip.Left || fetch)
 }
 
-// monitorsOf returns m's monitors, except those that have reported it unreachable. Those linked to this node come
-// first, by their pending calls, so that a hedge avoids the relay of the first attempt. Otherwise the order is random. If none is
-// linked, another linked node comes first, so that a call need not wait for a dial to time out. c.mu must be held.
-func (c *Cluster) monitorsOf(m *Member, q *route.Query) []*Member {
-	if c.machine == nil || m.state == gossip.Dead {
+// monitorsOf returns m's monitors in the order in which to try them as relays. It omits monitors that have reported m
+// unreachable.
+//
+// Monitors with a link to this node come first, fewest pending calls first, so that a hedge avoids the relay of the
+// first attempt. Otherwise the order is random. If no monitor is linked and a second hop is allowed, some other linked
+// node comes first, so that the call need not wait for a dial to time out. memberTable.mu must be held.
+func (s *sender) monitorsOf(m *Member, q *route.Query) []*Member {
+	if s.table.machine == nil || m.state == gossip.Dead {
 		return nil
 	}
 	usable := func(relay *Member) bool {
 		// One cut link makes both of its ends suspect, so a suspect counts as long as this node has a link to it.
-		reachable := relay.state == gossip.Alive || relay.state == gossip.Suspect && relay.best.Load() != nil
-		return reachable && relay != m && relay.ID != q.From && !c.machine.Reported(m.ID, relay.ID)
+		linkedSuspect := relay.state == gossip.Suspect && relay.best.Load() != nil
+		reachable := relay.state == gossip.Alive || linkedSuspect
+		return reachable && relay != m && relay.ID != q.From && !s.table.machine.Reported(m.ID, relay.ID)
 	}
 	var linked, others []*Member
-	for _, id := range c.machine.Monitors(m.ID) {
-		relay := c.members[id]
-		switch {
-		case relay == nil, !usable(relay):
-		case relay.best.Load() != nil:
+	for _, id := range s.table.machine.Monitors(m.ID) {
+		relay := s.table.members[id]
+		if relay == nil || !usable(relay) {
+			continue
+		}
+		if relay.best.Load() != nil {
 			linked = append(linked, relay)
-		default:
+		} else {
 			others = append(others, relay)
 		}
 	}
 	if len(linked) == 0 && len(others) > 0 && q.Hops+1 < MaxRelays {
-		for _, relay := range c.members {
+		for _, relay := range s.table.members {
 			if relay.best.Load() != nil && usable(relay) {
 				linked = append(linked, relay)
 				break
@@ -183,18 +208,18 @@ func (c *Cluster) monitorsOf(m *Member, q *route.Query) []*Member {
 	return append(linked, others...)
 }
 
-// hasRoute reports whether there is a usable link to m or to a relay for it. c.mu must be held.
-func (c *Cluster) hasRoute(m *Member) bool {
+// hasRoute reports whether there is a usable link to m or to a relay for it. memberTable.mu must be held.
+func (s *sender) hasRoute(m *Member) bool {
 	if m.best.Load() != nil {
 		return true
 	}
-	relays := c.monitorsOf(m, new(route.Query))
+	relays := s.monitorsOf(m, new(route.Query))
 	return len(relays) > 0 && relays[0].best.Load() != nil
 }
 
-// relayFailed reports whether a relayed request failed before it reached m, so that another relay may do better. m's own
-// rejection would be the same on every route.
-func (c *Cluster) relayFailed(m *Member, r *wire.Response, err error) bool {
+// relayFailed reports whether a relayed request failed before it reached m, so that another relay may do better. m's
+// own rejection would be the same on every route.
+func (s *sender) relayFailed(m *Member, r *wire.Response, err error) bool {
 	if err == nil && r.Error == nil {
 		return false
 	}
@@ -202,6 +227,7 @@ func (c *Cluster) relayFailed(m *Member, r *wire.Response, err error) bool {
 		err = r.Error
 	}
 	e := rpcerr.From(err)
-	fromTarget := e.Code != rpcerr.Unavailable && e.Node == c.NameOf(m) || e.Details[rpcerr.DetailLostResult] != nil
-	return rpcerr.Retryable(e) && !fromTarget
+	rejectedByTarget := e.Code != rpcerr.Unavailable && e.Node == s.table.nameOf(m)
+	lostResult := e.Details[rpcerr.DetailLostResult] != nil
+	return rpcerr.Retryable(e) && !rejectedByTarget && !lostResult
 }

@@ -21,8 +21,8 @@ type Version struct {
 	// preferably one that names the parameters, since calls with those keywords are routed there.
 	Describer string
 
-	fingerprint uint32
-	rank        int // of Describer
+	fingerprint uint32 // identifies the structure of the parameter types
+	rank        int    // how suitable Describer is; higher is better
 }
 
 // A providedOffer is an offer in the catalog of a node.
@@ -33,23 +33,23 @@ type providedOffer struct {
 
 // Versions returns the versions of a function, fewest locs first. Among those with the same locs, this node's
 // is first.
-func (c *Cluster) Versions(function string) []Version {
-	return versionsOf(c.offersOf(function), c.node.ID)
+func (ls *Listing) Versions(function string) []Version {
+	return versionsOf(ls.offersOf(function), ls.node.ID)
 }
 
 // offersOf returns the offers of a function on this node and on the callable members.
-func (c *Cluster) offersOf(function string) (list []providedOffer) {
+func (ls *Listing) offersOf(function string) (list []providedOffer) {
 	catalogs := map[Provider]*wire.Catalog{
-		{ID: c.node.ID, Name: c.node.Name()}: {Functions: c.offers.Registry.WireOffers(function)},
+		{ID: ls.node.ID, Name: ls.node.Name()}: {Functions: ls.offers.Registry.WireOffers(function)},
 	}
-	offering := c.Routes.Nodes(function, nil)
-	c.mu.Lock()
-	for _, m := range c.members {
+	offering := ls.routes.Nodes(function, nil)
+	ls.table.mu.Lock()
+	for _, m := range ls.table.members {
 		if offering[&m.Node] {
 			catalogs[Provider{ID: m.ID, Name: m.name}] = m.offers.all()
 		}
 	}
-	c.mu.Unlock()
+	ls.table.mu.Unlock()
 	for provider, catalog := range catalogs { // outside the lock: catalogs are immutable and may be large
 		for i := range catalog.Functions {
 			if o := &catalog.Functions[i]; o.Name == function {
@@ -62,6 +62,7 @@ func (c *Cluster) offersOf(function string) (list []providedOffer) {
 
 // versionsOf groups the offers of one function, which it reorders. self is the ID of this node.
 func versionsOf(offers []providedOffer, self string) []Version {
+	// Fingerprints descend, so that an offer without one follows a version that it can join.
 	slices.SortFunc(offers, func(a, b providedOffer) int {
 		return cmp.Or(contract.CompareLocs(a.Locs, b.Locs), strings.Compare(a.Signature, b.Signature),
 			cmp.Compare(b.Fingerprint, a.Fingerprint), compareProviders(a.Provider, b.Provider))
@@ -93,6 +94,7 @@ func (v *Version) includes(o *wire.Offer) bool {
 	return o.Signature == v.Signature && (o.Fingerprint == v.fingerprint || o.Fingerprint == 0)
 }
 
+// add adds o's node to the providers, and makes it the Describer if it is the most suitable so far.
 func (v *Version) add(o providedOffer, self string) {
 	v.Providers = append(v.Providers, o.Provider)
 	rank := 1

@@ -88,7 +88,7 @@ func (c *httpCall) listFunctions(ctx context.Context) ([]*lookup, *rpcerr.Error)
 	var functions []registry.FunctionInfo
 	transient := func(e *rpcerr.Error) bool { return e == errNoCatalogs || overLimit(e) }
 	if e := retry(ctx, transient, func() (e *rpcerr.Error) {
-		if !c.handler.node.Draining() && !c.handler.cluster.HasAllCatalogs() {
+		if !c.handler.node.Draining() && !c.handler.cluster.Readiness.HasAllCatalogs() {
 			return errNoCatalogs
 		}
 		functions, e = callBuiltin[[]registry.FunctionInfo](ctx, c, new(wire.Request), "mpreg.functions")
@@ -100,7 +100,7 @@ func (c *httpCall) listFunctions(ctx context.Context) ([]*lookup, *rpcerr.Error)
 	for _, f := range functions {
 		byName[f.Name] = &lookup{name: f.Name}
 	}
-	for _, m := range c.handler.cluster.Members() {
+	for _, m := range c.handler.cluster.List.Members() {
 		for _, f := range m.Functions {
 			if l := byName[f.Name]; l != nil && (m.State == cluster.MemberAlive || m.State == cluster.MemberSuspect) {
 				l.listed = append(l.listed, listedOffer{f, m.ID})

@@ -28,13 +28,14 @@ func (h *Handler) NotReadyReason() string {
 	case h.node.Reached(nodestate.LameDuck):
 		return "node is draining"
 	}
-	if e := h.cluster.JoinError(); e != nil {
+	if e := h.cluster.Readiness.JoinError(); e != nil {
 		return e.Message
 	}
 	if h.loading() {
 		return "supervised workers have not registered their functions yet"
 	}
-	if !h.cluster.Exchanged() {
+	h.cluster.AdvanceJoin()
+	if h.cluster.Condition().Joining {
 		return Exchanging
 	}
 	return ""

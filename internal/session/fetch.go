@@ -35,7 +35,7 @@ func (r *pendingRequest) fetch(f *wire.Fetch) ([]wire.Result, error) {
 		m.results.Apply(f.Update)
 		return nil, nil
 	case f.Update != nil:
-		return nil, m.cluster.SendLeaseUpdate(&r.requestContext, f.Node, f.Update, &route.Query{From: from, Hops: r.hops})
+		return nil, m.cluster.Leases.SendUpdate(&r.requestContext, f.Node, f.Update, &route.Query{From: from, Hops: r.hops})
 	}
 	v, found, err := m.engine.Fetch(&r.requestContext, f, r.hops)
 	if err != nil || !found {

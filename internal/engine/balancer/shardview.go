@@ -19,8 +19,8 @@ type shardView struct {
 
 func (p *Picker) viewShards(node string, cmd *wire.Command, hasPattern bool) (view shardView) {
 	scope := p.newShardScope(node, cmd)
-	view.unsynced = scope.node != p.node.ID && !p.cluster.HasAllCatalogs() // first, so that no catalog arrives unnoticed
-	view.isolated = scope.node == "" && p.cluster.Isolated()
+	view.unsynced = scope.node != p.node.ID && !p.cluster.Readiness.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	view.isolated = scope.node == "" && p.cluster.Condition().Isolated
 	if hasPattern {
 		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
 	} else {

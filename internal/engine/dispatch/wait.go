@@ -21,9 +21,9 @@ func (t *Task) noTarget(err error, known uint64) step {
 	joining := err == cluster.ErrNotJoined //nolint:errorlint // the picker does not wrap it
 	switch {
 	case t.call.query.Hops > 0: // the coordinator tries other nodes
-	case t.waiter.Cause(balancer.Outlook{Catalogs: joining || members.ExpectsCatalogs()}) == balancer.ForCatalogs:
+	case t.waiter.Cause(balancer.Outlook{Catalogs: joining || members.Readiness.ExpectsCatalogs()}) == balancer.ForCatalogs:
 		return t.waitForProvider(balancer.ForCatalogs)
-	case members.CatalogVersion() != known:
+	case members.Readiness.CatalogVersion() != known:
 		return stepRoute
 	}
 	if t.history.failure != nil {

@@ -96,7 +96,7 @@ func TestReleaseReachesCopies(t *testing.T) {
 		holder := enginetest.Connect(t, env, "holder", nil)
 		cache := enginetest.Connect(t, env, "cache", nil)
 		lease := wire.LeaseOf(holder.Lease(1))
-		env.Cluster.RenewLeases(lease.Node, []wire.Token{lease.Token})
+		env.Cluster.Leases.Renew(lease.Node, []wire.Token{lease.Token})
 		leasesOf(env).Release(lease, "cache", "unknown")
 		synctest.Wait()
 		if !slices.Equal(holder.Notices(), []string{"renew", "release"}) || !slices.Equal(cache.Notices(), []string{"release"}) {

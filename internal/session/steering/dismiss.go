@@ -19,7 +19,7 @@ func (d *Director) stayOf() time.Duration {
 	switch last := d.dismissedAt.Load(); {
 	case last != 0 && time.Duration(d.node.Clock()-last) < minStay:
 		return returnStay
-	case d.cluster.CutOff(), d.cluster.Stalling():
+	case d.cluster.Condition().CutOff, d.cluster.Condition().Stalling:
 		return minStay
 	}
 	return 0

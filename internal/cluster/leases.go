@@ -7,17 +7,28 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Renewals and releases reach a node wherever a call would. Over a link they are one-way frames. Without one they
-// wait in the member's outbox, and travel in batches as requests, which Send dials and relays for.
+// A LeaseNotifier renews and releases the leases under which other nodes hold intermediate results. Its updates reach a
+// node wherever a call would. Over a link they are one-way frames. Without a link they wait in the member's outbox, and
+// travel in batches as requests, for which the sender dials or finds a relay.
+//
+// The notifier owns Member.outbox, which is guarded by memberTable.mu, and Member.released, which has its own lock.
+type LeaseNotifier struct {
+	node   *nodestate.State
+	tasks  *tasks
+	table  *memberTable
+	sender *sender
+}
 
 const (
-	// maxQueuedTokens limits an outbox. Beyond it, a renewal is left to the next one, and a release to expiry.
+	// maxQueuedTokens limits an outbox. A full outbox drops updates: renewals are periodic, and a lease that is not
+	// released expires.
 	maxQueuedTokens = 1 << 18
 
 	// maxBatchTokens limits the renewals of one request, and its releases.
@@ -29,41 +40,41 @@ const (
 	updatePause    = 500 * time.Millisecond
 )
 
-// A leaseOutbox holds the lease updates for a member without a link. It has one goroutine, and exists until that has
-// emptied it.
+// A leaseOutbox holds the lease updates for a member without a link. One goroutine sends them, and removes the outbox
+// once it is empty.
 type leaseOutbox struct {
-	renew, release []wire.Token  // guarded by Cluster.mu
+	renew, release []wire.Token  // guarded by memberTable.mu
 	done           chan struct{} // closed when the goroutine ends
 }
 
-// RenewLeases extends leases on the node with the given ID by [resultstore.LeaseTTL]. It does not block.
-func (c *Cluster) RenewLeases(id string, tokens []wire.Token) {
-	c.notify(id, &wire.LeaseUpdate{TTL: resultstore.LeaseTTL, Renew: tokens})
+// Renew extends leases on the node with the given ID by [resultstore.LeaseTTL]. It does not block.
+func (n *LeaseNotifier) Renew(id string, tokens []wire.Token) {
+	n.notify(id, &wire.LeaseUpdate{TTL: resultstore.LeaseTTL, Renew: tokens})
 }
 
-// ReleaseLease makes the node with the given ID drop a result, or its cached copy. It does not block.
-func (c *Cluster) ReleaseLease(id string, t wire.Token) {
-	c.notify(id, &wire.LeaseUpdate{Release: []wire.Token{t}})
+// Release makes the node with the given ID drop a result, or its cached copy. It does not block.
+func (n *LeaseNotifier) Release(id string, t wire.Token) {
+	n.notify(id, &wire.LeaseUpdate{Release: []wire.Token{t}})
 }
 
-func (c *Cluster) notify(id string, u *wire.LeaseUpdate) {
-	m := c.ByID(id)
+func (n *LeaseNotifier) notify(id string, u *wire.LeaseUpdate) {
+	m := n.table.byID(id)
 	if m == nil || m.sendLeaseFrames(u) {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.enqueue(m, u)
+	n.table.mu.Lock()
+	defer n.table.mu.Unlock()
+	n.enqueue(m, u)
 }
 
-// enqueue adds u to m's outbox. c.mu must be held.
-func (c *Cluster) enqueue(m *Member, u *wire.LeaseUpdate) {
-	if c.closed || m.state == gossip.Dead {
+// enqueue adds u to m's outbox. memberTable.mu must be held.
+func (n *LeaseNotifier) enqueue(m *Member, u *wire.LeaseUpdate) {
+	if n.table.closed || m.state == gossip.Dead {
 		return
 	}
 	if m.outbox == nil {
 		m.outbox = &leaseOutbox{done: make(chan struct{})}
-		c.goroutines.Go(func() { c.emptyOutbox(m) })
+		n.tasks.goroutines.Go(func() { n.emptyOutbox(m) })
 	}
 	if box := m.outbox; len(box.renew)+len(box.release) < maxQueuedTokens {
 		box.renew = append(box.renew, u.Renew...)
@@ -71,8 +82,8 @@ func (c *Cluster) enqueue(m *Member, u *wire.LeaseUpdate) {
 	}
 }
 
-// sendLeaseFrames sends u over m's link, and reports whether there is one. That keeps the link open, which matters
-// most if m drains, because it then accepts no other.
+// sendLeaseFrames sends u over m's link, and reports whether m has a link. The frames count as use, which keeps the
+// link open. This matters most while m drains, because m then accepts no new link.
 func (m *Member) sendLeaseFrames(u *wire.LeaseUpdate) bool {
 	l := m.best.Load()
 	if l == nil {
@@ -90,24 +101,26 @@ func (m *Member) sendLeaseFrames(u *wire.LeaseUpdate) bool {
 }
 
 // emptyOutbox is the goroutine of m's outbox.
-func (c *Cluster) emptyOutbox(m *Member) {
-	for u := c.nextBatch(m); u != nil; u = c.nextBatch(m) {
-		c.sendBatch(m, u)
+func (n *LeaseNotifier) emptyOutbox(m *Member) {
+	for u := n.nextBatch(m); u != nil; u = n.nextBatch(m) {
+		n.sendBatch(m, u)
 	}
 }
 
-// nextBatch takes an update from m's outbox. If that is empty, it removes the outbox and returns nil.
-func (c *Cluster) nextBatch(m *Member) *wire.LeaseUpdate {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// nextBatch takes an update from m's outbox. If the outbox is empty, m is dead or dialing has stopped, it removes the
+// outbox and returns nil.
+func (n *LeaseNotifier) nextBatch(m *Member) *wire.LeaseUpdate {
+	n.table.mu.Lock()
+	defer n.table.mu.Unlock()
 	box := m.outbox
-	if len(box.renew)+len(box.release) == 0 || m.state == gossip.Dead || c.dialCtx.Err() != nil {
+	empty := len(box.renew)+len(box.release) == 0
+	if empty || m.state == gossip.Dead || n.tasks.ctx.Err() != nil {
 		m.outbox = nil
 		close(box.done)
 		return nil
 	}
 	// Both lists together fill at most half of a message.
-	limit := int(min(max(c.node.Config.MaxMessageBytes/int64(4*len(wire.Token{})), 1), maxBatchTokens))
+	limit := int(min(max(n.node.Config.MaxMessageBytes/int64(4*len(wire.Token{})), 1), maxBatchTokens))
 	return &wire.LeaseUpdate{TTL: resultstore.LeaseTTL, Renew: takeTokens(&box.renew, limit), Release: takeTokens(&box.release, limit)}
 }
 
@@ -120,26 +133,26 @@ func takeTokens(queue *[]wire.Token, limit int) []wire.Token {
 }
 
 // sendBatch sends an update, or gives up after updateAttempts.
-func (c *Cluster) sendBatch(m *Member, u *wire.LeaseUpdate) {
+func (n *LeaseNotifier) sendBatch(m *Member, u *wire.LeaseUpdate) {
 	for attempt := 1; ; attempt++ {
-		ctx, cancel := context.WithTimeout(c.dialCtx, updateTimeout)
-		err := c.SendLeaseUpdate(ctx, m.ID, u, new(route.Query))
+		ctx, cancel := context.WithTimeout(n.tasks.ctx, updateTimeout)
+		err := n.SendUpdate(ctx, m.ID, u, new(route.Query))
 		cancel()
 		if err == nil || attempt == updateAttempts {
 			return
 		}
 		select {
 		case <-time.After(updatePause):
-		case <-c.dialCtx.Done():
+		case <-n.tasks.ctx.Done():
 			return
 		}
 	}
 }
 
-// SendLeaseUpdate sends u to the node with the given ID, and waits until it is on the last link of its route. q says
-// where it came from.
-func (c *Cluster) SendLeaseUpdate(ctx context.Context, id string, u *wire.LeaseUpdate, q *route.Query) error {
-	m := c.ByID(id)
+// SendUpdate sends u to the node with the given ID, and waits until u is on the last link of its route. If this node is
+// a relay, q has the previous node and the number of hops.
+func (n *LeaseNotifier) SendUpdate(ctx context.Context, id string, u *wire.LeaseUpdate, q *route.Query) error {
+	m := n.table.byID(id)
 	if m == nil {
 		return rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "unknown node %s", id)
 	}
@@ -147,21 +160,21 @@ func (c *Cluster) SendLeaseUpdate(ctx context.Context, id string, u *wire.LeaseU
 		return nil
 	}
 	r := &wire.Request{U: "lease", Fetch: &wire.Fetch{Node: id, Update: u}, Hops: uint8(q.Hops + 1)}
-	response, err := c.Send(ctx, m, r, q, nil)
+	response, err := n.sender.send(ctx, m, r, q, nil)
 	if err == nil && response.Error != nil {
 		err = response.Error
 	}
-	if err != nil && m.sendLeaseFrames(u) { // Send has dialed a node that knows only the frames
+	if err != nil && m.sendLeaseFrames(u) { // the sender may have dialed a node that supports only the frames
 		return nil
 	}
 	return err
 }
 
 // repeatReleases sends the latest releases again, because m's link has broken or gone silent and may have lost them.
-// Renewals are repeated anyway. c.mu must be held.
-func (c *Cluster) repeatReleases(m *Member) {
+// Renewals are repeated anyway. memberTable.mu must be held.
+func (n *LeaseNotifier) repeatReleases(m *Member) {
 	if tokens := m.released.take(); len(tokens) > 0 {
-		c.enqueue(m, &wire.LeaseUpdate{Release: tokens})
+		n.enqueue(m, &wire.LeaseUpdate{Release: tokens})
 	}
 }
 
@@ -171,7 +184,7 @@ const releaseMemory = 8 * time.Second
 // recentReleases remembers the releases that were sent to a member as frames, for at least releaseMemory. Beyond
 // maxBatchTokens in that time, a lost release is left to expiry. The zero value is ready to use.
 type recentReleases struct {
-	mu           sync.Mutex // acquired after Cluster.mu
+	mu           sync.Mutex // acquired after memberTable.mu
 	older, newer []wire.Token
 	since        time.Time // when newer was begun
 }
@@ -210,16 +223,16 @@ func (r *recentReleases) forgetOld() {
 	r.since = time.Now()
 }
 
-// FlushLeaseUpdates waits until the queued renewals and releases are sent or given up, or ctx is done.
-func (c *Cluster) FlushLeaseUpdates(ctx context.Context) {
+// Flush waits until the queued renewals and releases are sent or given up, or ctx is done.
+func (n *LeaseNotifier) Flush(ctx context.Context) {
 	var outboxes []*leaseOutbox
-	c.mu.Lock()
-	for _, m := range c.members {
+	n.table.mu.Lock()
+	for _, m := range n.table.members {
 		if m.outbox != nil {
 			outboxes = append(outboxes, m.outbox)
 		}
 	}
-	c.mu.Unlock()
+	n.table.mu.Unlock()
 	for _, box := range outboxes {
 		select {
 		case <-box.done:

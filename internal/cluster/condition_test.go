@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+)
+
+func TestConditionFollowsMembers(t *testing.T) {
+	c := newTestCluster(t)
+	a := addMember(c, "a", gossip.Alive)
+	b := addMember(c, "b", gossip.Alive)
+	for _, step := range []struct {
+		name string
+		do   func()
+		want Condition
+	}{
+		{"complete", func() {}, Condition{Alive: 3}},
+		{"one lost", func() { a.state = gossip.Dead }, Condition{Alive: 2, MissesNodes: true}},
+		{"most lost", func() { b.state = gossip.Suspect }, Condition{Alive: 1, MissesNodes: true, CutOff: true}},
+		{"one back", func() { b.state = gossip.Alive }, Condition{Alive: 2, MissesNodes: true}},
+		{"forgotten", func() { c.forget(a) }, Condition{Alive: 2, MissesNodes: true, Shrunk: Shrinkage{From: 3, To: 2}}},
+		{"replaced", func() { addMember(c, "c", gossip.Alive) }, Condition{Alive: 3}},
+		{"namesake", func() { b.name = c.node.Name() }, Condition{Alive: 3, HasNamesake: true}},
+	} {
+		step.do()
+		c.condition.countMembers()
+		c.condition.publish(false)
+		if got := c.Condition(); got != step.want {
+			t.Errorf("%s: Condition() = %+v, want %+v", step.name, got, step.want)
+		}
+	}
+}
+
+func TestConditionTakesNoLockAndDoesNotAllocate(t *testing.T) {
+	c := newTestCluster(t)
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	allocations := testing.AllocsPerRun(100, func() {
+		c.publishCondition()
+		_ = c.Condition()
+	})
+	if allocations != 0 {
+		t.Errorf("publishing and reading an unchanged condition allocates %v times, want 0", allocations)
+	}
+}
+
+func TestNodeWithSeedsIsIsolatedBeforeStart(t *testing.T) {
+	c := newTestCluster(t)
+	c.node.Config.Peers = []string{"ws://seed.invalid"}
+	c.Configured()
+	want := Condition{Isolated: true, CutOff: true, MissesNodes: true, Joining: true, Alive: 1}
+	if got := c.Condition(); got != want {
+		t.Errorf("Condition() = %+v, want %+v", got, want)
+	}
+}
