@@ -208,9 +208,9 @@ func (c *Controller) LearnResult(quota *Quota, result Result) {
 	c.grantWaiting()
 }
 
-// RecordResult raises the node's estimate for a function to the size of a large result that has yet to be encoded. The
+// RaiseResultEstimate raises the node's estimate for a function to the size of a large result that has yet to be encoded. The
 // estimate applies to the clients that have no results of their own.
-func (c *Controller) RecordResult(function string, size int64) {
+func (c *Controller) RaiseResultEstimate(function string, size int64) {
 	key := keyOf(function)
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()

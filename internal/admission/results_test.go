@@ -112,7 +112,7 @@ func TestUnreadResultsDelayCalls(t *testing.T) {
 		abandoned, _ := c.ReserveResult(client.quota, "f")
 		abandoned.Release() // frees nothing, because it had nothing
 		client.wantRunning(t, 0)
-		client.of("small").learn(c.LargeResult()-1, 0).call(100).wantRunning(t, 100)
+		client.of("small").learn(c.LargeResultThreshold()-1, 0).call(100).wantRunning(t, 100)
 		newCaller(c).call(1).finishRound(0) // says nothing about the results of the first client
 		c.AddUnread(client.quota, -budget)
 		client.wantRunning(t, 2)

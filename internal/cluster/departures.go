@@ -62,7 +62,7 @@ func (c *Cluster) sendOutages(l *Link) {
 	if len(outages) == 0 {
 		return
 	}
-	if encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Absences: outages}); err == nil { // entries of valid catalogs always encode
+	if encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Departures: outages}); err == nil { // entries of valid catalogs always encode
 		c.sendGossip(l, &wire.Gossip{Outages: string(encoded)})
 	}
 }
@@ -70,6 +70,6 @@ func (c *Cluster) sendOutages(l *Link) {
 // learnOutages handles [wire.Gossip.Outages]. They only improve errors, so invalid ones are ignored.
 func (c *Cluster) learnOutages(encoded string) {
 	if catalog, err := wire.DecodeCatalog(encoded); err == nil {
-		c.Departures.LearnOutages(catalog.Absences)
+		c.Departures.LearnOutages(catalog.Departures)
 	}
 }

@@ -24,9 +24,9 @@ func (r *Record) relayRoleChanged() bool {
 	return len(r.current.entries) > 0 && r.listed.relaying != r.members.IsRelay()
 }
 
-// TakeAbsences returns how the list of departures in this node's catalog has changed since the last announcement, for a
+// TakeListChanges returns how the list of departures in this node's catalog has changed since the last announcement, for a
 // [wire.Delta]. If whole is true, list replaces the previous list. Otherwise list holds edits.
-func (r *Record) TakeAbsences() (list []wire.Absence, whole bool) {
+func (r *Record) TakeListChanges() (list []wire.Departure, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.current.expire()
@@ -41,8 +41,8 @@ func (r *Record) TakeAbsences() (list []wire.Absence, whole bool) {
 	return list, before+len(list) > 0 // an empty list that stays empty is no change
 }
 
-// Absences rebuilds and returns the whole list of departures for this node's catalog. Later edits refer to this list.
-func (r *Record) Absences() []wire.Absence {
+// RebuildList rebuilds and returns the whole list of departures for this node's catalog. Later edits refer to this list.
+func (r *Record) RebuildList() []wire.Departure {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.listed.rebuild(&r.current, r.listLimit(), r.members.IsRelay())
@@ -76,8 +76,8 @@ func (l *catalogList) includes(k key) bool {
 
 // rebuild returns a new list, and clears the pending changes of t. The budget goes first to this node's restart, then
 // to its other entries, and then to relayed entries, each from newest to oldest.
-func (l *catalogList) rebuild(t *table, budget byteBudget, relaying bool) (list []wire.Absence) {
-	const maxCount = wire.MaxAbsences * 7 / 8 // leaves a margin for edits
+func (l *catalogList) rebuild(t *table, budget byteBudget, relaying bool) (list []wire.Departure) {
+	const maxCount = wire.MaxDepartures * 7 / 8 // leaves a margin for edits
 	l.relaying = relaying
 	l.size = 0
 	clear(l.sizes)
@@ -112,7 +112,7 @@ func (l *catalogList) rebuild(t *table, budget byteBudget, relaying bool) (list 
 //
 // ok is false if the list must be rebuilt instead: either it has outgrown its margin, or it was truncated and has
 // shrunk enough to take entries that were left out.
-func (l *catalogList) edit(t *table, rebuiltLimit byteBudget) (edits []wire.Absence, ok bool) {
+func (l *catalogList) edit(t *table, rebuiltLimit byteBudget) (edits []wire.Departure, ok bool) {
 	limit := rebuiltLimit + rebuiltLimit/4
 	sizeBefore := l.size
 	changes := t.changes
@@ -126,7 +126,7 @@ func (l *catalogList) edit(t *table, rebuiltLimit byteBudget) (edits []wire.Abse
 			l.size -= l.sizes[k]
 			delete(l.sizes, k)
 		}
-		edit := wire.Absence{Node: k.nodeID, Serial: k.serial} // a removal, unless it is filled in below
+		edit := wire.Departure{Node: k.nodeID, Serial: k.serial} // a removal, unless it is filled in below
 		budget := limit
 		switch e := t.entries[k]; {
 		case change.replaced && e != nil && len(e.offers) > 0:
@@ -147,8 +147,8 @@ func (l *catalogList) edit(t *table, rebuiltLimit byteBudget) (edits []wire.Abse
 		}
 		edits = append(edits, edit)
 	}
-	overflows := l.size > limit || max(len(l.sizes), len(edits)) >= wire.MaxAbsences
-	halfEmpty := l.size < rebuiltLimit/2 && len(l.sizes) < wire.MaxAbsences/2
+	overflows := l.size > limit || max(len(l.sizes), len(edits)) >= wire.MaxDepartures
+	halfEmpty := l.size < rebuiltLimit/2 && len(l.sizes) < wire.MaxDepartures/2
 	canRefill := l.truncated && l.size < sizeBefore && halfEmpty
 	return edits, !overflows && !canRefill
 }
@@ -173,14 +173,14 @@ func (b *byteBudget) spend(name string, locs []string) bool {
 }
 
 // toWire returns e in wire form, with as many offers as the budget allows, which may be none.
-func (e *entry) toWire(budget *byteBudget) (item wire.Absence) {
+func (e *entry) toWire(budget *byteBudget) (item wire.Departure) {
 	if len(e.offers) == 0 {
 		return item
 	}
 	if fits := budget.spend(e.key.nodeID+e.node, e.resources); !fits {
 		return item
 	}
-	item = wire.Absence{
+	item = wire.Departure{
 		Node: e.key.nodeID, Name: e.node, Serial: e.key.serial, Cause: e.cause, SinceMS: uint64(e.since.UnixMilli()), Resources: e.resources,
 	}
 	retired := make(map[string]wire.OfferKey)

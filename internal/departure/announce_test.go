@@ -17,7 +17,7 @@ import (
 // announceDepartures applies the changes of c's departures to its catalog. It returns the size of the delta.
 func announceDepartures(t rapid.TB, c *Record, catalog *wire.Catalog) int {
 	var d wire.Delta
-	d.Absences, d.SetsAbsences = c.TakeAbsences()
+	d.Departures, d.SetsDepartures = c.TakeListChanges()
 	text, err := wire.AppendDelta(nil, &d)
 	if err != nil {
 		t.Fatal(err)
@@ -113,8 +113,8 @@ func TestDeparturesExpire(t *testing.T) {
 	announceDepartures(t, c, catalog)
 	c.current.expiring[0].since = time.Now().Add(-reportTTL)
 	announceDepartures(t, c, catalog)
-	if left := len(catalog.Absences) + len(c.current.entries) + len(c.current.byLoc) + c.current.size + int(c.listed.size); left != 0 {
-		t.Errorf("left: %+v, %+v, %+v", catalog.Absences, c.current, c.listed)
+	if left := len(catalog.Departures) + len(c.current.entries) + len(c.current.byLoc) + c.current.size + int(c.listed.size); left != 0 {
+		t.Errorf("left: %+v, %+v, %+v", catalog.Departures, c.current, c.listed)
 	}
 }
 

@@ -16,7 +16,7 @@ type Change struct {
 	oldResources, newResources []string
 
 	// departures is the catalog's whole list of departures if setsDepartures is true, and otherwise edits of that list.
-	departures     []wire.Absence
+	departures     []wire.Departure
 	setsDepartures bool
 }
 
@@ -24,7 +24,7 @@ type Change struct {
 func DeltaOf(before *wire.Catalog, d *wire.Delta) Change {
 	c := Change{
 		removed: d.Removed, added: d.Added, oldResources: before.Resources, newResources: before.Resources,
-		departures: d.Absences, setsDepartures: d.SetsAbsences,
+		departures: d.Departures, setsDepartures: d.SetsDepartures,
 	}
 	if d.SetsResources { // resources apply to every offer, so all offers count as removed and added again
 		c.removed = slices.Concat(d.Removed, keysOf(before.Functions))
@@ -45,7 +45,7 @@ func ReplacementOf(before, next *wire.Catalog) Change {
 	}
 	return Change{
 		removed: removed, added: next.Functions, oldResources: before.Resources, newResources: next.Resources,
-		departures: next.Absences, setsDepartures: true,
+		departures: next.Departures, setsDepartures: true,
 	}
 }
 

@@ -12,7 +12,7 @@ type Departure struct {
 	Crashed bool // this node observed the provider's death, and gossip still lists the provider as dead
 
 	node  string // the name of the provider, or of the node of its worker
-	cause wire.AbsenceCause
+	cause wire.DepartureCause
 	since time.Time
 }
 

@@ -166,7 +166,7 @@ func (r *Record) formerOffers() []*formerOffer {
 
 // Outages returns the former offers that nobody provides, for a node that joins. If not all fit, it prefers the latest
 // of each function, so that a function with many shards does not crowd out the others.
-func (r *Record) Outages() (list []wire.Absence) {
+func (r *Record) Outages() (list []wire.Departure) {
 	offers := slices.DeleteFunc(r.formerOffers(), func(o *formerOffer) bool { return r.IsProvided(o.function, o.served()) })
 	slices.Reverse(offers)
 	// Put the latest offer of every function first, then the second latest of every function, and so on.
@@ -182,10 +182,10 @@ func (r *Record) Outages() (list []wire.Absence) {
 		const timeBytes = 8
 		budget -= timeBytes
 		fits := budget.spend(o.node, o.resources) && budget.spend(o.function, o.locs)
-		if !fits || len(list) == wire.MaxAbsences {
+		if !fits || len(list) == wire.MaxDepartures {
 			break
 		}
-		list = append(list, wire.Absence{
+		list = append(list, wire.Departure{
 			Node: r.node.ID, Name: o.node, Cause: o.cause, SinceMS: uint64(o.since.UnixMilli()),
 			Resources: o.resources, Offers: []wire.OfferKey{{Name: o.function, Locs: o.locs}},
 		})
@@ -194,7 +194,7 @@ func (r *Record) Outages() (list []wire.Absence) {
 }
 
 // LearnOutages adds another node's [Record.Outages] to the history.
-func (r *Record) LearnOutages(list []wire.Absence) {
+func (r *Record) LearnOutages(list []wire.Departure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range list {

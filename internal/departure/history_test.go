@@ -36,7 +36,7 @@ func TestOutagesCoverEachFunction(t *testing.T) {
 	}
 	witness.NodeGone(Node{ID: "B", Name: "b", Incarnation: 1}, wire.NodeLeft, &sharded, func() {})
 
-	encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Absences: witness.Outages()})
+	encoded, err := wire.AppendCatalog(nil, &wire.Catalog{Departures: witness.Outages()})
 	if err != nil || len(encoded) > maxOutageBytes {
 		t.Fatalf("the outages take %d bytes: %v", len(encoded), err)
 	}

@@ -15,7 +15,7 @@ import (
 // departureOf converts a departure from its wire form. followed means that this node already receives each catalog
 // change of the node where the departure happened. The departure has then just happened, so the other node's clock is
 // ignored. Otherwise the listed time is used, unless it is in the future.
-func departureOf(item *wire.Absence, followed bool) Departure {
+func departureOf(item *wire.Departure, followed bool) Departure {
 	d := Departure{node: strings.Clone(item.Name), cause: item.Cause, since: time.Now()}
 	if !followed {
 		age := time.Since(time.UnixMilli(int64(min(item.SinceMS, math.MaxInt64))))
@@ -28,7 +28,7 @@ func departureOf(item *wire.Absence, followed bool) Departure {
 // is the ID of the listing node, and followed is as for departureOf. r.mu must be held.
 //
 // A departure is secondhand if it concerns a node other than the listing node, which is then a relay.
-func (r *Record) learnDeparture(from string, item *wire.Absence, followed bool) {
+func (r *Record) learnDeparture(from string, item *wire.Departure, followed bool) {
 	// An item without offers retires or removes an earlier item. This node observes the causes of such edits itself.
 	isEdit := len(item.Offers) == 0
 	isRestart := item.Cause == wire.WorkerRestarting || item.Serial == restartSerial // see learnRestart
@@ -64,7 +64,7 @@ func (r *Record) learnDeparture(from string, item *wire.Absence, followed bool) 
 // The restart ends if an edit removes it, or a whole list omits it. r.mu must be held.
 func (r *Record) learnRestart(nodeID string, c Change, followed bool) {
 	k := key{nodeID, restartSerial}
-	i := slices.IndexFunc(c.departures, func(item wire.Absence) bool { return key{item.Node, item.Serial} == k })
+	i := slices.IndexFunc(c.departures, func(item wire.Departure) bool { return key{item.Node, item.Serial} == k })
 	mentioned := i >= 0
 	restarting := mentioned && c.departures[i].Cause == wire.WorkerRestarting
 	if !restarting {

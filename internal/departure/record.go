@@ -62,7 +62,7 @@ func NewRecord(node *nodestate.State, offers *registry.Local, routes Routes, mem
 // updating the history and under the lock, so that a call which finds no route always finds the reason.
 //
 // Unlike a withdrawal, leaving retires no shards. Otherwise a rolling restart would hide that a replica has died.
-func (r *Record) NodeGone(n Node, cause wire.AbsenceCause, catalog *wire.Catalog, removeRoutes func()) {
+func (r *Record) NodeGone(n Node, cause wire.DepartureCause, catalog *wire.Catalog, removeRoutes func()) {
 	d := Departure{Crashed: cause == wire.NodeDied, node: n.Name, cause: cause, since: time.Now()}
 	offers := keysOf(catalog.Functions)
 	r.mu.Lock()

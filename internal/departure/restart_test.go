@@ -14,10 +14,10 @@ func TestRestartReachesPeers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		origin := newTestRecord(t, 64<<20, "gpu")
 		member := Node{ID: origin.node.ID, Incarnation: 1}
-		follow := func(departures []wire.Absence) *Record {
+		follow := func(departures []wire.Departure) *Record {
 			c := newTestRecord(t, 64<<20)
 			c.node.ID = "peer"
-			c.NodeChanged(member, ReplacementOf(new(wire.Catalog), &wire.Catalog{Absences: departures}))
+			c.NodeChanged(member, ReplacementOf(new(wire.Catalog), &wire.Catalog{Departures: departures}))
 			c.members = fakeCluster{member.ID: true}
 			return c
 		}
@@ -25,7 +25,7 @@ func TestRestartReachesPeers(t *testing.T) {
 		announce := func(restart *registry.Restart) {
 			origin.offers.Registry.Update(func(tx *registry.Tx) { tx.SetRestart(restart) })
 			var d wire.Delta
-			d.Absences, d.SetsAbsences = origin.TakeAbsences()
+			d.Departures, d.SetsDepartures = origin.TakeListChanges()
 			peer.NodeChanged(member, DeltaOf(new(wire.Catalog), &d))
 		}
 		want := func(c *Record, since time.Time, function, node string, locs ...string) {
@@ -38,7 +38,7 @@ func TestRestartReachesPeers(t *testing.T) {
 		exited, never := time.Now(), time.Time{}
 		announce(&registry.Restart{Since: exited, Offers: map[string][][]string{"f": {{"a"}}, "g": {nil}}})
 		<-time.After(2 * reportTTL)
-		joiner := follow(origin.Absences())
+		joiner := follow(origin.RebuildList())
 		for _, c := range []*Record{peer, joiner} {
 			want(c, exited, "f", "", "a", "gpu")
 			want(c, exited, "g", origin.node.ID)

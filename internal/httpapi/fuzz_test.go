@@ -32,7 +32,7 @@ func newUpload(t *testing.T, body []byte, step uint16, limit int, gzipped bool) 
 	}
 	c := &httpCall{handler: h, w: httptest.NewRecorder(), r: r, quota: h.admission.NewQuota()}
 	t.Cleanup(func() {
-		if spare := h.node.Config.MaxInFlightBytes / 4; !h.admission.TryAddSpare(c.quota, spare) {
+		if spare := h.node.Config.MaxInFlightBytes / 4; !h.admission.TryAddOptional(c.quota, spare) {
 			t.Error("memory is still charged")
 		}
 	})

@@ -14,7 +14,7 @@ func TestStreamBufferIsChargedUntilWritten(t *testing.T) {
 	h.node.Config.MaxInFlightBytes = 4 * maxBufferedBytes
 	// The spare memory is a quarter of the limit.
 	spare := func(size int64) bool {
-		ok := h.admission.TryAddSpare(nil, size)
+		ok := h.admission.TryAddOptional(nil, size)
 		if ok {
 			h.admission.AddBytes(nil, -size)
 		}

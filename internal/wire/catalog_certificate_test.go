@@ -26,7 +26,7 @@ func TestCertificatesEncoding(t *testing.T) {
 }
 
 func TestCertificatesRoundTrip(t *testing.T) {
-	catalog := &wire.Catalog{Absences: absences, Certificates: certificates}
+	catalog := &wire.Catalog{Departures: departures, Certificates: certificates}
 	text := catalogText(t, catalog)
 	if got, err := wire.DecodeCatalog(text); err != nil || !reflect.DeepEqual(got, catalog) {
 		t.Errorf("got %+v, %v", got, err)
@@ -36,7 +36,7 @@ func TestCertificatesRoundTrip(t *testing.T) {
 			t.Errorf("accepted the first %d of %d bytes", n, len(text))
 		}
 	}
-	delta := &wire.Delta{Absences: absences, Certificates: certificates}
+	delta := &wire.Delta{Departures: departures, Certificates: certificates}
 	if got, err := wire.DecodeDelta(deltaText(t, delta)); err != nil || !reflect.DeepEqual(got, delta) {
 		t.Errorf("got %+v, %v", got, err)
 	}

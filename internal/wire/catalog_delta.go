@@ -7,13 +7,13 @@ import (
 
 // Delta is an incremental update to a [Catalog]. The zero value changes nothing.
 type Delta struct {
-	Resources     []string // replaces Catalog.Resources if SetsResources is true
-	SetsResources bool
-	Removed       []OfferKey
-	Added         []Offer   // each replaces any existing offer with the same key
-	Absences      []Absence // replaces Catalog.Absences if SetsAbsences is true; otherwise see editAbsences
-	SetsAbsences  bool
-	Certificates  []Certificate // replaces Catalog.Certificates unless it is empty
+	Resources      []string // replaces Catalog.Resources if SetsResources is true
+	SetsResources  bool
+	Removed        []OfferKey
+	Added          []Offer     // each replaces any existing offer with the same key
+	Departures     []Departure // replaces Catalog.Departures if SetsDepartures is true; otherwise see editDepartures
+	SetsDepartures bool
+	Certificates   []Certificate // replaces Catalog.Certificates unless it is empty
 }
 
 // OfferKey uniquely identifies an offer within a catalog. The order of Locs is
@@ -42,9 +42,9 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		changes[string(scratch)] = i
 	}
 	next := &Catalog{Resources: c.Resources, Functions: make([]Offer, 0, len(c.Functions)+len(d.Added))}
-	next.Absences = d.Absences
-	if !d.SetsAbsences {
-		next.Absences = editAbsences(c.Absences, d.Absences)
+	next.Departures = d.Departures
+	if !d.SetsDepartures {
+		next.Departures = editDepartures(c.Departures, d.Departures)
 	}
 	if d.SetsResources {
 		next.Resources = d.Resources
@@ -80,7 +80,7 @@ func MergeDeltas(deltas []*Delta) *Delta {
 		return deltas[0]
 	}
 	d := new(Delta)
-	d.Absences, d.SetsAbsences = mergeAbsences(deltas)
+	d.Departures, d.SetsDepartures = mergeDepartures(deltas)
 	var scratch []byte
 	added := make(map[string]int) // index in d.Added, or -1 if removed
 	for _, c := range deltas {
@@ -140,10 +140,10 @@ func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
 	}
 	t.keys(d.Removed)
 	t.offers(d.Added)
-	if d.SetsAbsences {
-		t.absences(tagAbsences, d.Absences)
-	} else if len(d.Absences) > 0 {
-		t.absences(tagAbsenceEdits, d.Absences)
+	if d.SetsDepartures {
+		t.departures(tagDepartures, d.Departures)
+	} else if len(d.Departures) > 0 {
+		t.departures(tagDepartureEdits, d.Departures)
 	}
 	t.certificates(d.Certificates)
 	t.slots(d.Added)
@@ -172,8 +172,8 @@ func (d *tableReader) delta(text string) (*Delta, error) {
 	delta.Removed = d.keys("removed")
 	delta.Added = d.offers("added")
 	tags := d.tags()
-	delta.Absences = tags.absences
-	delta.SetsAbsences = tags.setsAbsences
+	delta.Departures = tags.departures
+	delta.SetsDepartures = tags.setsDepartures
 	delta.Certificates = tags.certificates
 	setSlots(delta.Added, tags.slots)
 	if err := d.end(); err != nil {

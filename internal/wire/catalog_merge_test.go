@@ -11,11 +11,11 @@ func TestMergeParts(t *testing.T) {
 	f := wire.Offer{Name: "f", Locs: []string{"a"}, Signature: "()", Declared: true, Idempotent: true, Fingerprint: 1<<32 - 1}
 	g := wire.Offer{Name: "g"}
 	got, err := wire.MergeParts([]string{
-		catalogText(t, &wire.Catalog{Functions: []wire.Offer{f, {Name: "old"}}, Absences: absences}),
+		catalogText(t, &wire.Catalog{Functions: []wire.Offer{f, {Name: "old"}}, Departures: departures}),
 		deltaText(t, &wire.Delta{Added: []wire.Offer{g}}),
 		deltaText(t, &wire.Delta{Removed: []wire.OfferKey{{Name: "old"}}, SetsResources: true, Resources: []string{"gpu"}}),
 	})
-	want := catalogText(t, &wire.Catalog{Resources: []string{"gpu"}, Functions: []wire.Offer{f, g}, Absences: absences})
+	want := catalogText(t, &wire.Catalog{Resources: []string{"gpu"}, Functions: []wire.Offer{f, g}, Departures: departures})
 	if err != nil || got != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -65,9 +65,9 @@ func (req slotRequest) prefers(m, other *member) bool {
 }
 
 // healthState returns the health state of m for this call. A lower state is preferred.
-func (req slotRequest) healthState(m *member) route.Standing {
+func (req slotRequest) healthState(m *member) route.HealthState {
 	displaced := req.overflow || len(req.tried) > 0 // the call has given up on its first choice
-	return m.target.Standing(route.AffinityOf(req.Key, displaced), m.group.clock)
+	return m.target.HealthState(route.AffinityOf(req.Key, displaced), m.group.clock)
 }
 
 // isFull reports whether m has declined calls as busy, and is expected to decline this one.

@@ -52,5 +52,5 @@ func (q *Query) mayWaitTooLong(choice cluster.Choice) bool {
 		return true
 	}
 	deadline := q.terms.Deadline
-	return !deadline.IsZero() && time.Until(deadline) < (1+admission.QueueFactor)*choice.Target.Usual()
+	return !deadline.IsZero() && time.Until(deadline) < (1+admission.QueueFactor)*choice.Target.BaselineLatency()
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // choosePreferred favors a target that also has the preferred locs, unless another holds the command's inputs; see
-// [route.Table.Favor]. It reports false if ordinary routing should decide, as it does for a command with a key.
+// [route.Table.Prefer]. It reports false if ordinary routing should decide, as it does for a command with a key.
 func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice, bool) {
 	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false
@@ -28,7 +28,7 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 		return cluster.Choice{}, false
 	}
 	choice.Preferred = true
-	if choice.Challenged() {
+	if choice.NeedsComparison() {
 		choice = p.challenge(choice, q, preferred.Locs, tried)
 	}
 	return choice, true
@@ -54,7 +54,7 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 		elsewhere.BestRank = false
 		other, _ = routes.Choose(&elsewhere, tried)
 	}
-	choice = routes.Favor(choice, other)
+	choice = routes.Prefer(choice, other)
 	choice.Sole = choice.Sole && other.Target == nil
 	choice.Standby = standby
 	return choice

@@ -108,7 +108,7 @@ func (h *migration) moveAll(ctx context.Context, leases map[*Record]*wire.Lease)
 			return
 		}
 		slots <- struct{}{}
-		reserved := t.hasRoom(lease, moving.Load()) && t.job.Admission.TryAddSpare(nil, lease.Size)
+		reserved := t.hasRoom(lease, moving.Load()) && t.job.Admission.TryAddOptional(nil, lease.Size)
 		if !reserved {
 			moves.Wait()
 			reserved = t.reserve(lease)

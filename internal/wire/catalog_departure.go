@@ -7,23 +7,23 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// An Absence lists the offers that a provider took with it, so that other nodes can report their shards as missing.
-type Absence struct {
+// A Departure lists the offers that a provider took with it, so that other nodes can report their shards as missing.
+type Departure struct {
 	Node, Name string // the ID and name of the provider, or of the node of its worker
-	Serial     uint64 // tells apart the absences of one node
-	Cause      AbsenceCause
+	Serial     uint64 // tells apart the departures of one node
+	Cause      DepartureCause
 	SinceMS    uint64 // Unix time
 	Resources  []string
 	Offers     []OfferKey
 	Retired    []OfferKey // offers, with their resources, that other providers have since registered or withdrawn
 }
 
-// AbsenceCause says how a provider went away. A reader treats an unknown value like NodeLeft.
-type AbsenceCause uint64
+// DepartureCause says how a provider went away. A reader treats an unknown value like NodeLeft.
+type DepartureCause uint64
 
-// The causes of an absence.
+// The causes of a departure.
 const (
-	NodeLeft AbsenceCause = iota
+	NodeLeft DepartureCause = iota
 	NodeDied
 	WorkerExited
 	WorkerRestarting // lists the offers that a node expects back from its supervised workers; at most one, with the serial 0
@@ -33,18 +33,18 @@ const (
 	WorkerDisconnected
 )
 
-// MaxAbsences limits the absences in a catalog.
-const MaxAbsences = 1 << 10
+// MaxDepartures limits the departures in a catalog.
+const MaxDepartures = 1 << 10
 
-// The TLVs of a catalog or delta that hold absences. They are odd, so older nodes skip them.
+// The TLVs of a catalog or delta that hold departures. They are odd, so older nodes skip them.
 const (
-	tagAbsences     = 5
-	tagAbsenceEdits = 7 // only in a delta
+	tagDepartures     = 5
+	tagDepartureEdits = 7 // only in a delta
 )
 
-// editAbsences returns list with the edits applied in order, and modifies neither. An edit with offers adds or replaces the
-// absence with its Node and Serial. One with only retired offers appends them to that absence, and one with neither removes it.
-func editAbsences(list, edits []Absence) []Absence {
+// editDepartures returns list with the edits applied in order, and modifies neither. An edit with offers adds or replaces the
+// departure with its Node and Serial. One with only retired offers appends them to that departure, and one with neither removes it.
+func editDepartures(list, edits []Departure) []Departure {
 	if len(edits) == 0 {
 		return list
 	}
@@ -52,9 +52,9 @@ func editAbsences(list, edits []Absence) []Absence {
 		node   string
 		serial uint64
 	}
-	var edited []Absence
+	var edited []Departure
 	index := make(map[key]int, len(list))
-	put := func(a Absence) {
+	put := func(a Departure) {
 		a.Retired = slices.Clip(a.Retired)
 		index[key{a.Node, a.Serial}] = len(edited)
 		edited = append(edited, a)
@@ -77,30 +77,30 @@ func editAbsences(list, edits []Absence) []Absence {
 			put(edit)
 		}
 	}
-	return slices.DeleteFunc(edited, func(a Absence) bool { return a.Node == "" })
+	return slices.DeleteFunc(edited, func(a Departure) bool { return a.Node == "" })
 }
 
-// mergeAbsences returns the Absences and SetsAbsences of a delta that is equivalent to deltas.
-func mergeAbsences(deltas []*Delta) (list []Absence, whole bool) {
-	var edits []Absence
+// mergeDepartures returns the Departures and SetsDepartures of a delta that is equivalent to deltas.
+func mergeDepartures(deltas []*Delta) (list []Departure, whole bool) {
+	var edits []Departure
 	for _, d := range deltas {
-		if d.SetsAbsences {
-			list, edits, whole = d.Absences, nil, true
+		if d.SetsDepartures {
+			list, edits, whole = d.Departures, nil, true
 		} else {
-			edits = append(edits, d.Absences...)
+			edits = append(edits, d.Departures...)
 		}
 	}
 	if !whole {
 		return edits, false
 	}
-	return editAbsences(list, edits), true
+	return editDepartures(list, edits), true
 }
 
-// validateAbsences applies the catalog limits to absences. Their locs are counted apart from those of the offers, so
+// validateDepartures applies the catalog limits to departures. Their locs are counted apart from those of the offers, so
 // that they cannot make a full catalog invalid.
-func validateAbsences(list []Absence) *rpcerr.Error {
+func validateDepartures(list []Departure) *rpcerr.Error {
 	var b fieldChecker
-	b.atMost("absences", len(list), MaxAbsences, "entries")
+	b.atMost("absences", len(list), MaxDepartures, "entries")
 	for i := 0; i < len(list) && b.err == nil; i++ {
 		a := &list[i]
 		b.name("absences.node", a.Node)
@@ -112,8 +112,8 @@ func validateAbsences(list []Absence) *rpcerr.Error {
 	return b.err
 }
 
-// absences writes a TLV for list, which uses the same tables as the body.
-func (t *tableWriter) absences(tag byte, list []Absence) {
+// departures writes a TLV for list, which uses the same tables as the body.
+func (t *tableWriter) departures(tag byte, list []Departure) {
 	start := len(t.body)
 	t.uvarint(len(list))
 	for i := range list {
@@ -130,12 +130,12 @@ func (t *tableWriter) absences(tag byte, list []Absence) {
 	t.moveToTLV(tag, start)
 }
 
-func (d *tableReader) absences() (list []Absence) {
+func (d *tableReader) departures() (list []Departure) {
 	const field, minSize = "absences", 8
 	for n := d.count(field, minSize); n > 0 && d.err == nil; n-- {
-		list = append(list, Absence{
+		list = append(list, Departure{
 			Node: d.str(field), Name: d.str(field),
-			Serial: d.uvarint(field), Cause: AbsenceCause(d.uvarint(field)), SinceMS: d.uvarint(field),
+			Serial: d.uvarint(field), Cause: DepartureCause(d.uvarint(field)), SinceMS: d.uvarint(field),
 			Resources: d.set(field), Offers: d.keys(field), Retired: d.keys(field),
 		})
 	}
