@@ -156,8 +156,8 @@ func overviewOf(sample *diagnosis.Sample, problems []Problem, function string) *
 
 // IsEmpty reports whether o has no function, no error, and no node in trouble that may have some.
 func (o *Overview) IsEmpty() bool {
-	troubled := func(n nodeLoad) bool { return n.urgency() > alive }
-	return len(o.Functions)+len(o.Recent) == 0 && !slices.ContainsFunc(o.Nodes, troubled)
+	unhealthy := func(n nodeLoad) bool { return n.urgency() > alive }
+	return len(o.Functions)+len(o.Recent) == 0 && !slices.ContainsFunc(o.Nodes, unhealthy)
 }
 
 // addNode adds a node's row, and adds its figures to the registrations.
