@@ -9,14 +9,20 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// maxOrderedOverflow is how many targets a call passes over in its own order, such as that of its key. One more is then
-// chosen by load, so that the work is bounded and any number of targets can still share the calls.
+// This file moves calls away from full targets. A target counts as full while it has about as many calls in flight as
+// when it last rejected one; see [route.Target.Full]. Without this rule, a key, a preference or a large input would
+// send every call to the same target, however many calls that target rejects.
+
+// maxOrderedOverflow is how many targets, including the first choice, are considered in the order that the call's key,
+// preference or inputs give. One last target is then chosen by load alone. So the work per call is bounded, and any
+// number of targets can still share the calls.
 const maxOrderedOverflow = 8
 
-// overflow returns the next usable target after the full one that is not full itself. Keys, preferences and large inputs would
-// otherwise send every call to the same target, however many it rejects. If all are full, it returns the least loaded, and false.
-func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, hasRoom bool) {
-	best, next := full, full
+// overflow returns the next choice after full that has capacity. The search stops at a target that is not usable. If
+// all the targets that it has seen are full, overflow returns the least loaded of them, and false.
+func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, hasCapacity bool) {
+	leastLoaded := full
+	next := full
 	rest := *q
 	tried = slices.Clip(tried)
 	for passed := 1; passed <= maxOrderedOverflow; passed++ {
@@ -34,23 +40,25 @@ func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_
 		if !p.isFull(next, q) {
 			return next, true
 		}
-		if next.Target.InFlight() <= best.Target.InFlight() { // other coordinators fill the earlier ones first
-			best = next
+		// A tie goes to the later target, because other coordinators fill the earlier targets first.
+		if next.Target.InFlight() <= leastLoaded.Target.InFlight() {
+			leastLoaded = next
 		}
 	}
-	return best, false
+	return leastLoaded, false
 }
 
 func (p *Picker) isFull(choice cluster.Choice, q *Query) bool {
-	return choice.Target.Full(q.terms.Deadline, p.clock)
+	return choice.Target.Full(q.options.Deadline, p.clock)
 }
 
-// mayWaitTooLong reports whether the queue of the chosen target could cost a call its result. A key or a preference fills it while
-// others are free, and a short timeout does not last through it.
+// mayWaitTooLong reports whether the call is better rejected than queued at the chosen target. That holds in two cases.
+// A key or a preference can fill one target's queue while other targets are idle. And a short timeout may expire before
+// the call has passed through a full queue and run, which takes about 1+QueueFactor call durations.
 func (q *Query) mayWaitTooLong(choice cluster.Choice) bool {
 	if q.Key != 0 || len(q.prefer) > 0 {
 		return true
 	}
-	deadline := q.terms.Deadline
+	deadline := q.options.Deadline
 	return !deadline.IsZero() && time.Until(deadline) < (1+admission.QueueFactor)*choice.Target.BaselineLatency()
 }

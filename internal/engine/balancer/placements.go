@@ -6,7 +6,7 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// Placement mirrors mpreg.Placement.
+// A Placement describes where one command would run, and why. It mirrors mpreg.Placement, which documents the fields.
 type Placement struct {
 	Command  string   `json:"command"`
 	Function string   `json:"function"`
@@ -29,25 +29,26 @@ func (p *Placement) size() int64 {
 	return int64(size)
 }
 
-// What a brief placement keeps.
+// The limits to which a brief placement is truncated.
 const (
-	briefOthers = 3
-	briefWhy    = 200 // bytes
+	briefOthers = 3   // names in Others
+	briefWhy    = 200 // bytes of Why
 )
 
-// placements is the result of an explanation. Each shard of a fan-out repeats the inputs and locs of its command, and
-// each command the providers of its function, so the later entries of a large result are brief.
+// placements collects the result of [Picker.Explain], and bounds its size. The result can be far larger than the
+// request: each shard of a fan-out repeats the inputs and locs of its command, and each command lists all providers of
+// its function. So once the result is large, further entries are brief, which means that the repeated parts are cut.
 type placements struct {
 	list      []Placement
-	size      int64 // approximate, in JSON
-	briefFrom int64 // the size at which entries become brief
-	limit     int64 // of the size
+	size      int64 // the approximate size of list in JSON, in bytes
+	briefFrom int64 // the size above which entries become brief
+	limit     int64 // the size above which add fails
 }
 
-// brief reports whether the next entry omits what others repeat.
+// brief reports whether the result is so large that the next entry must be brief.
 func (l *placements) brief() bool { return l.size > l.briefFrom }
 
-// add appends p. It fails if no message could carry the result.
+// add appends p, truncated if entries are brief by now. It fails if the result would exceed the message size limit.
 func (l *placements) add(p Placement) error {
 	if l.brief() {
 		p.Why = rpcerr.Shorten(p.Why, briefWhy)

@@ -6,13 +6,18 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 )
 
-// choosePreferred favors a target that also has the preferred locs, unless another holds the command's inputs; see
-// [route.Table.Prefer]. It reports false if ordinary routing should decide, as it does for a command with a key.
+// This file routes calls that have preferred locs, such as the caller's zone. Unlike a required loc, a preferred loc
+// may be given up: a target without it gets the call if no target has it, or if the preferred target does badly.
+// [route.Table.Prefer] decides between the two targets, and this file finds them.
+
+// choosePreferred returns the target for a query with preferred locs. It reports false if ordinary routing should
+// decide, because no target has those locs, or because a key, a forwarding node or the request determines the node.
 func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice, bool) {
 	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false
 	}
 	routes := p.cluster.Routes
+	// A usable node that holds the call's large inputs takes precedence over the preferred locs.
 	if len(q.Holders) > 0 {
 		held := q.Query
 		held.RequireHolder = true
@@ -29,14 +34,18 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 	}
 	choice.Preferred = true
 	if choice.NeedsComparison() {
-		choice = p.challenge(choice, q, preferred.Locs, tried)
+		choice = p.compareWithOthers(choice, q, preferred.Locs, tried)
 	}
 	return choice, true
 }
 
-// challenge compares the choice of a target with the preferred locs with one that lacks them. A standby may be faster because it
-// does other work, so it is considered only if the preferred target fails.
-func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, tried []*route.Node) cluster.Choice {
+// compareWithOthers decides between choice, whose target has the preferred locs, and a target on another node.
+// preferred lists both the required and the preferred locs.
+//
+// The other target normally has the best rank, which means the fewest locs beyond the required ones. A target with more
+// locs is a standby. It may be faster only because it does different work, so it is considered only if the preferred
+// target is failing, and no other target of the best rank is up.
+func (p *Picker) compareWithOthers(choice cluster.Choice, q *Query, preferred []string, tried []*route.Node) cluster.Choice {
 	routes := p.cluster.Routes
 	var buf [route.MaxAttempts]*route.Node
 	tried = append(append(buf[:0], tried...), choice.Target.Node)
@@ -44,12 +53,17 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 	elsewhere.Holders = nil
 	elsewhere.BestRank = true
 	if !choice.Sole {
-		elsewhere.Avoid = preferred // a zone fails as a whole
+		// Skip the other preferred targets too, because a zone tends to fail as a whole.
+		elsewhere.Avoid = preferred
 	}
 	other, miss := routes.Choose(&elsewhere, tried)
-	hasEqual := miss == route.Found && !other.NeedsStandby(p.clock)
+	hasBestRank := miss == route.Found && !other.NeedsStandby(p.clock)
 	failing := !choice.Usable() || choice.Target.Failing()
-	standby := !hasEqual && failing && (choice.Target.IsDown(p.clock) || p.prefersRegistration(choice, q, preferred))
+	standby := false
+	if failing && !hasBestRank {
+		// Any caller can make a function return errors, so errors alone do not normally justify a standby.
+		standby = choice.Target.IsDown(p.clock) || p.prefersRegistration(choice, q, preferred)
+	}
 	if standby {
 		elsewhere.BestRank = false
 		other, _ = routes.Choose(&elsewhere, tried)
@@ -60,8 +74,9 @@ func (p *Picker) challenge(choice cluster.Choice, q *Query, preferred []string, 
 	return choice
 }
 
-// prefersRegistration reports whether the caller prefers a loc of the chosen registration, and not only a resource of its
-// node. Such a caller has accepted registrations with other locs, so even the function's errors may select one.
+// prefersRegistration reports whether all preferred locs belong to the chosen registration itself, such as a model
+// version, and not just to its node, such as a zone. A caller that merely prefers a registration has accepted other
+// registrations, so errors of the function are enough to send the call to a standby.
 func (p *Picker) prefersRegistration(choice cluster.Choice, q *Query, preferred []string) bool {
 	locs, _ := p.cluster.Routes.OfferOf(choice.Target.Node, q.Function, preferred)
 	if choice.Target.Local != nil {

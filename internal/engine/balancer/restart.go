@@ -7,16 +7,22 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// RestartingSince returns the latest exit of a restarting worker that could run the call, or the zero time.
+// While a supervisor restarts a worker process, the worker's functions are missing but expected back. This file
+// recognizes that case, so that a call can wait for the new worker (see wait.go), or fail with a temporary error.
+
+// RestartingSince returns when a restarting worker that could run the call exited, or the zero time if there is no such
+// worker. Of several exits, it returns the latest.
 func (p *Picker) RestartingSince(q *Query) time.Time {
 	node := q.node
-	if q.Hops > 0 { // the coordinator knows about the other nodes
+	if q.Hops > 0 { // for a forwarded call only local workers count; the coordinator considers the other nodes
 		node = p.node.ID
 	}
 	return p.cluster.Departures.RestartingSince(q.Function, node, q.Locs)
 }
 
-// ExplainRestart returns the error of a call that has no target left, which says so if a worker for it is restarting.
+// ExplainRestart returns err, the error of a call that has no target left, marked as restarting if a worker for the
+// call is. NotFound then becomes Unavailable, because the function is expected back. An error that the function itself
+// has returned, or that is not about a missing provider, stays unchanged.
 func (p *Picker) ExplainRestart(q *Query, err error) error {
 	e := rpcerr.From(err)
 	missing := e.Code == rpcerr.NotFound || e.Code == rpcerr.Unavailable

@@ -9,25 +9,33 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A shardView is what this node knows about the shards that a fan-out may name. It may leave out other locs.
+// A shardView is a snapshot of what this node knows about the shards of a fan-out. A shard is a loc, which the fan-out
+// gives by name ("shard=1") or by pattern ("shard=*"). The view covers at least the locs that these can match, and
+// matchShards does the exact matching.
 type shardView struct {
-	provided []string                       // sorted
-	lost     map[string]departure.Departure // locs that a provider has taken with it
+	provided []string                       // the locs that have a provider, sorted
+	lost     map[string]departure.Departure // the locs whose provider has gone
 	isolated bool                           // this node may not know all members
 	unsynced bool                           // the routing table may lack offers of live members
 }
 
+// viewShards returns the view for cmd. node is the ID or name of the only node that counts, or empty for all nodes.
+//
+// The cluster may change meanwhile, so the order of the reads matters. Whether all catalogs have arrived is read first:
+// otherwise a catalog that arrives after the offers were read would make an incomplete view look complete. Departures
+// are read last, so that a shard that goes meanwhile appears as provided or lost, and never as neither.
 func (p *Picker) viewShards(node string, cmd *wire.Command, hasPattern bool) (view shardView) {
 	scope := p.newShardScope(node, cmd)
-	view.unsynced = scope.node != p.node.ID && !p.cluster.Readiness.HasAllCatalogs() // first, so that no catalog arrives unnoticed
+	view.unsynced = scope.node != p.node.ID && !p.cluster.Readiness.HasAllCatalogs()
 	view.isolated = scope.node == "" && p.cluster.Condition().Isolated
 	if hasPattern {
 		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
 	} else {
 		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), scope.lacks)
 	}
-	if hasPattern || len(view.provided) < len(cmd.Options.FanOut) {
-		view.lost = p.cluster.MissingShards(cmd.Function, scope.node, cmd.Locs) // last, so that no loss goes unnoticed
+	mayLackShards := hasPattern || len(view.provided) < len(cmd.Options.FanOut)
+	if mayLackShards {
+		view.lost = p.cluster.MissingShards(cmd.Function, scope.node, cmd.Locs)
 	}
 	view.provided = registry.SortedSet(view.provided)
 	return view
@@ -47,13 +55,15 @@ func commonPrefix(shards []string) string {
 	return prefix
 }
 
-// A shardScope is the offers that can run the calls of a fan-out.
+// A shardScope selects the offers that can run the calls of a fan-out: the offers of its function that have the
+// command's own locs.
 type shardScope struct {
 	picker  *Picker
 	command *wire.Command
 	node    string // ID of the only node that counts, if the request names one
 }
 
+// newShardScope returns the scope of cmd. node is an ID, a name, which is resolved to an ID, or empty.
 func (p *Picker) newShardScope(node string, cmd *wire.Command) shardScope {
 	if m := p.cluster.Find(node); node != "" && m != nil {
 		node = m.ID
@@ -64,7 +74,8 @@ func (p *Picker) newShardScope(node string, cmd *wire.Command) shardScope {
 	return shardScope{p, cmd, node}
 }
 
-// eachMatch visits the offers that have all of locs. If visit returns false, it skips the other local or remote ones.
+// eachMatch calls visit with the locs and the node's resources of each offer that has all of locs. It makes one pass
+// over local offers and one over remote offers. If visit returns false, only the current pass ends.
 func (s shardScope) eachMatch(locs []string, visit func(offered, resources []string) bool) {
 	if s.node == "" || s.node == s.picker.node.ID {
 		s.picker.offers.EachMatch(s.command.Function, locs, visit)
@@ -72,7 +83,7 @@ func (s shardScope) eachMatch(locs []string, visit func(offered, resources []str
 	s.picker.cluster.Routes.EachMatch(s.command.Function, locs, s.node, visit)
 }
 
-// lacks reports whether no offer has a shard.
+// lacks reports whether no offer in the scope provides shard.
 func (s shardScope) lacks(shard string) bool {
 	found := false
 	s.eachMatch(append(slices.Clip(s.command.Locs), shard), func(_, _ []string) bool {

@@ -9,15 +9,19 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A command may cost [rpcerr.MaxCrashes] workers. Its coordinator adds up the crashes that failed attempts report, and each
-// attempt carries the sum, because the worker's node retries too. The sum outlasts a dispatch, for a graph may repeat that,
-// and even the request, which an idempotent client sends again. A nested request starts from the sum of its parent call, whose
-// retry repeats it.
+// This file keeps a call that crashes its worker from being retried until all workers are down. A command fails for
+// good once [rpcerr.MaxCrashes] workers have crashed during its attempts. The coordinator adds up the crashes that
+// failed attempts report. The count has to reach everything that can repeat the command:
+//
+//   - Each attempt carries the count, because the worker's node retries too.
+//   - The count belongs to the request, because a graph may dispatch the command again.
+//   - The count briefly outlasts the request, because an idempotent client sends it again; see failed_requests.go.
+//   - A nested request starts from the count of its parent call, because a retry of the parent repeats it.
 
-// crashCounts holds the sums of a request by the names of its commands and elements. It is safe for concurrent use.
+// crashCounts holds the crash count of each command and fan-out element of a request. It is safe for concurrent use.
 type crashCounts struct {
-	byName atomic.Pointer[sync.Map] // of int; nil until a worker has crashed
-	kept   atomic.Bool              // see Request.expectRetry
+	byName atomic.Pointer[sync.Map] // maps a name to an int; nil until a worker has crashed
+	kept   atomic.Bool              // Request.expectRetry has saved the counts for the client's retry
 }
 
 func (c *crashCounts) any() bool { return c.byName.Load() != nil }
@@ -32,32 +36,34 @@ func (c *crashCounts) of(command string) int {
 	return n
 }
 
-// add adds to the sum of a command. Only the command's own task may call it.
+// add adds n crashes to the count of a command. The update is not atomic, so only the command's own task may call add.
 func (c *crashCounts) add(command string, n int) {
 	n += c.of(command)
 	c.byName.CompareAndSwap(nil, new(sync.Map))
 	c.byName.Load().Store(command, n)
 }
 
-// crashes returns what the next attempt of c has to know about the others.
+// crashes returns the crash state that is sent with the next attempt of c.
 func (c *call) crashes() wire.Crashes {
 	r := c.request
 	return wire.Crashes{Count: r.crashCount(c.command.Name), Hedged: c.hedged || r.job.Request.Crashes.Hedged}
 }
 
-// crashCount returns the sum of a command, with the count that the request has from its coordinator or its parent call.
+// crashCount returns the total for a command: the crashes that this node has counted, plus the count that arrived with
+// the request from its coordinator or parent call.
 func (r *Request) crashCount(command string) uint8 {
 	return r.job.Request.Crashes.Count + uint8(r.crashes.of(command))
 }
 
-// mustStop reports whether c is a forwarded hedged attempt that has had its crash.
+// mustStop reports whether c is a hedged attempt that has had a crash. Such an attempt must not go on to another
+// worker, because the concurrent attempt may crash a worker too, and together they would exceed the limit.
 func (c *call) mustStop() bool {
 	crashes := c.crashes()
 	return crashes.Hedged && crashes.Count > 0
 }
 
-// countCrashes records the crashes during a failed attempt. It returns the command's error if they were the last that it may
-// cost, and otherwise nil.
+// countCrashes records the crashes during a failed attempt. It returns the command's final error if the command has
+// reached the limit, and otherwise nil.
 func (c *call) countCrashes(a *attempt) error {
 	if n := rpcerr.CrashesOf(a.err); n > 0 {
 		c.request.crashes.add(c.command.Name, n)
@@ -66,7 +72,7 @@ func (c *call) countCrashes(a *attempt) error {
 		return nil
 	}
 	e := rpcerr.From(a.err)
-	if rpcerr.CrashesOf(e) == rpcerr.MaxCrashes { // the worker's node has said so
+	if rpcerr.CrashesOf(e) == rpcerr.MaxCrashes { // the worker's node has already built the final error
 		return e
 	}
 	return rpcerr.FatalCallError().At(e.Command, e.Function, e.Node)
@@ -80,30 +86,31 @@ func (r *Request) withCrashes(command string, e *rpcerr.Error) *rpcerr.Error {
 	return e
 }
 
-// expectRetry keeps the sums of a request whose command fails with e, if its client may send it again and that could
-// reach another worker. took is the duration of its last attempt.
-func (r *Request) expectRetry(cmd *wire.Command, e *rpcerr.Error, took time.Duration) {
+// expectRetry saves the request's crash counts after cmd has failed with e, so that the client's retry continues from
+// them. It does so only if the client may retry, and the retry could reach another worker: a provider is left, or the
+// retry would wait for one. duration is how long the last attempt ran.
+func (r *Request) expectRetry(cmd *wire.Command, e *rpcerr.Error, duration time.Duration) {
 	if !r.crashes.any() || e.Code != rpcerr.Unavailable || !r.mayBeRetried() {
 		return
 	}
-	waits := r.job.Request.WaitForRoute || rpcerr.IsRestarting(e)
-	if !waits && !r.dispatcher.Cluster.Departures.IsProvided(cmd.Function, cmd.Locs) {
+	retryWaits := r.job.Request.WaitForRoute || rpcerr.IsRestarting(e)
+	if !retryWaits && !r.dispatcher.Cluster.Departures.IsProvided(cmd.Function, cmd.Locs) {
 		return
 	}
 	if already := r.crashes.kept.Swap(true); !already {
-		r.dispatcher.failed.add(r.job, r.crashes.byName.Load(), took)
+		r.dispatcher.failed.add(r.job, r.crashes.byName.Load(), duration)
 	}
 }
 
-// inheritCrashes gives a request that is sent again the sums of its previous attempt.
+// inheritCrashes restores the counts that expectRetry has saved, if the request looks like a client's retry.
 func (r *Request) inheritCrashes() {
 	if r.dispatcher.failed.count.Load() > 0 && r.mayBeRetried() {
 		r.crashes.byName.Store(r.dispatcher.failed.take(r.job))
 	}
 }
 
-// mayBeRetried reports whether sums are kept for the request's client. One that has a count of its own fails with its first
-// crash, and is not sent again.
+// mayBeRetried reports whether the request comes directly from a client that may send it again. A request that arrives
+// with a crash count does not qualify: its next crash reaches the limit, and that error is not retried.
 func (r *Request) mayBeRetried() bool {
 	return !r.hints.SentOnce && r.job.Origin.Node == "" && r.job.Request.Crashes.Count == 0
 }

@@ -13,44 +13,54 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// This file carries crash counts (see crash.go) from a failed request to the client's retry. Otherwise each retry would
+// start from zero, and could crash more workers. A retry has a new request ID, so it is recognized by a heuristic: it
+// comes from the same caller within retryWindow, has equal commands, and has a timeout that fits the time left.
+
 const (
-	// retryWindow is how long after a failure an equal request counts as its retry. Clients retry at once, but with a new ID.
+	// retryWindow is how long after a failure an equal request counts as its retry. Clients retry at once, but with a
+	// new ID.
 	retryWindow = time.Second
 
 	// timeoutRounding allows for clients that send whole milliseconds.
 	timeoutRounding = time.Millisecond
 
-	// maxFailedRequests limits the requests that are remembered. Further ones start from zero if they are sent again.
+	// maxFailedRequests limits the requests that are remembered. Beyond it, a retry starts with no crash counts.
 	maxFailedRequests = 1 << 14
 )
 
-// A failedRequest is one that its client may send again.
+// A failedRequest is a request that has failed after a worker crash, and that its client may send again.
 type failedRequest struct {
-	counts  *sync.Map     // see crashCounts
-	timeout time.Duration // 0 if it had none
-	took    time.Duration // at least
+	counts   *sync.Map     // see crashCounts
+	timeout  time.Duration // the request's timeout, or 0 for none
+	duration time.Duration // the duration of the last attempt, a lower bound for the request's
 }
 
-// mayBeRetriedAs reports whether an equal request with this timeout can be a retry. That has only the time that is left,
-// whereas a new request has all of it again. The line is drawn halfway between the two.
+// mayBeRetriedAs reports whether an equal request with this timeout can be a retry of f. A retry has only the time that
+// is left, whereas a new request has the full timeout again. The threshold is halfway between the two: if f had 10 s
+// and failed after 4 s, a timeout of up to 8 s marks a retry.
 func (f *failedRequest) mayBeRetriedAs(timeout time.Duration) bool {
 	if f.timeout == 0 || timeout == 0 {
 		return f.timeout == timeout
 	}
-	return timeout <= f.timeout-f.took/2+timeoutRounding
+	return timeout <= f.timeout-f.duration/2+timeoutRounding
 }
 
 // failedRequests holds the [crashCounts] of the requests that have just failed. It is safe for concurrent use.
 type failedRequests struct {
-	count atomic.Int32 // so that requests need no lock while it is empty
+	// count is the number of entries. It lets requests skip the lock in the common case that there are none.
+	count atomic.Int32
 
-	mu       sync.Mutex
-	byCaller map[admission.CallerKey]map[uint64][]*failedRequest // then by fingerprint
+	mu sync.Mutex
+	// byCaller holds the entries by caller and then by fingerprint, oldest first.
+	byCaller map[admission.CallerKey]map[uint64][]*failedRequest
 }
 
-func (t *failedRequests) add(j *job.Job, counts *sync.Map, took time.Duration) {
-	failed := &failedRequest{counts: counts, timeout: j.Request.Timeout(), took: took}
-	caller, key := j.CallerKey(), fingerprint(j.Request)
+// add remembers the crash counts of j's request for retryWindow.
+func (t *failedRequests) add(j *job.Job, counts *sync.Map, duration time.Duration) {
+	failed := &failedRequest{counts: counts, timeout: j.Request.Timeout(), duration: duration}
+	caller := j.CallerKey()
+	key := fingerprint(j.Request)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.count.Load() >= maxFailedRequests {
@@ -69,19 +79,19 @@ func (t *failedRequests) add(j *job.Job, counts *sync.Map, took time.Duration) {
 	})
 }
 
-// take removes and returns the sums of the request that j may be a retry of, or nil.
+// take removes and returns the crash counts of the request that j may be a retry of, or nil.
 func (t *failedRequests) take(j *job.Job) *sync.Map {
 	caller := j.CallerKey()
 	t.mu.Lock()
 	known := t.byCaller[caller] != nil
 	t.mu.Unlock()
-	if !known {
+	if !known { // spare other callers the cost of hashing their arguments
 		return nil
 	}
 	return t.remove(caller, fingerprint(j.Request), func(f *failedRequest) bool { return f.mayBeRetriedAs(j.Request.Timeout()) })
 }
 
-// remove removes the oldest entry that matches, and returns its sums or nil.
+// remove removes the oldest entry that matches, and returns its crash counts or nil.
 func (t *failedRequests) remove(caller admission.CallerKey, key uint64, match func(*failedRequest) bool) *sync.Map {
 	t.mu.Lock()
 	defer t.mu.Unlock()

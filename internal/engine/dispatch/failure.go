@@ -46,8 +46,8 @@ func isRetryable(c *call, a *attempt) bool {
 	return lost && a.pick.Target.Idempotent
 }
 
-// otherNodeMayAccept reports whether arguments that one target has rejected may suit another. During a deployment, nodes
-// have different versions of a function.
+// otherNodeMayAccept reports whether arguments that one target has rejected may suit another. During a deployment,
+// nodes have different versions of a function.
 func otherNodeMayAccept(c *call, a *attempt) bool {
 	d := c.request.dispatcher
 	if c.query.LocalOnly || d.Offers.IsBuiltin(c.query.Function) {
@@ -58,8 +58,8 @@ func otherNodeMayAccept(c *call, a *attempt) bool {
 }
 
 // isExempt reports whether a failed attempt does not count toward [route.MaxAttempts]. The limit protects struggling
-// targets. It must not keep a call from finding the one node that has a running worker, the codec, or a suitable version
-// of the function.
+// targets. It must not keep a call from finding the one node that has a running worker, the codec, or a suitable
+// version of the function.
 func isExempt(q *balancer.Query, a *attempt) bool {
 	return a.verdict == verdict.Restarting || a.lacksDecoder() || rejectedByNewVersion(q, a)
 }
@@ -85,8 +85,8 @@ func hasSuccessor(c *call, pick *balancer.Pick) bool {
 	return next != nil
 }
 
-// lacksDecoder reports whether the function was not called because its node lacks the codec or a protobuf type. That says
-// nothing about other nodes with this version of the function.
+// lacksDecoder reports whether the function was not called because its node lacks the codec or a protobuf type. That
+// says nothing about other nodes with this version of the function.
 func (a *attempt) lacksDecoder() bool {
 	return a.verdict == verdict.Mismatched && wire.LacksDecoder(rpcerr.From(a.err))
 }

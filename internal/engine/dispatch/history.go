@@ -23,8 +23,8 @@ type history struct {
 	// attempt did. last is the error of the latest attempt alone.
 	failure, last error
 
-	// tried lists the nodes that later attempts avoid. mayRecover lists those of them that were only busy or cut off, and
-	// so deserve a second attempt when no other node is left.
+	// tried lists the nodes that later attempts avoid. mayRecover lists those of them that were only busy or cut off,
+	// and so deserve a second attempt when no other node is left.
 	tried, mayRecover []*route.Node
 
 	retries     route.Retries // decides what a retry costs
@@ -53,7 +53,7 @@ func (h *history) add(c *call, a *attempt) {
 	failed, successor := describeFailure(c, a)
 	h.record(c, failed)
 	if h.decision.action == moveAndQueue {
-		c.query.Insist()
+		c.query.RequireQueuing()
 	}
 	if failed.returned {
 		return
@@ -113,9 +113,9 @@ func (h *history) wantsAttempt() bool {
 	return len(h.attempts) > h.attemptsBeforeWait && h.decision.action != giveUp
 }
 
-// pick sets up a zero pick with the target of the next attempt. It looks first among the nodes that were not tried, then
-// among those that may have recovered, and last takes the replacement. secondChance reports whether the nodes that may
-// have recovered were allowed again.
+// pick sets up a zero pick with the target of the next attempt. It looks first among the nodes that were not tried,
+// then among those that may have recovered, and last takes the replacement. secondChance reports whether the nodes that
+// may have recovered were allowed again.
 func (h *history) pick(picker *balancer.Picker, pick *balancer.Pick, q *balancer.Query) (secondChance bool, err error) {
 	err = picker.Pick(pick, q, h.tried)
 	secondChance = err != nil && h.targetGone() && len(h.mayRecover) > 0
@@ -160,8 +160,8 @@ func (h *history) reopen() {
 	h.attemptsBeforeWait = len(h.attempts)
 }
 
-// explainsMore reports whether the error of the earlier attempts is more useful than last, the error of a target that no
-// longer provides the function.
+// explainsMore reports whether the error of the earlier attempts is more useful than last, the error of a target that
+// no longer provides the function.
 func explainsMore(earlier, last error) bool {
 	e := rpcerr.From(last)
 	functionGone := e.Code == rpcerr.NotFound && e.Details[rpcerr.DetailOfferLocs] == nil
