@@ -24,12 +24,15 @@ import (
 //	err := Charge.Register(server, payments.Charge, nil)
 //	id, err := Charge.Bind(client)(ctx, total, card)
 //
-// F must have one of the forms that [Bind] accepts. To call the function in a [Request], use [Def.Add].
+// A Def is the recommended way to register and call a function between Go programs. F takes a
+// context first, and returns an error, a result and an error, or a stream; [Bind] lists the exact
+// forms. To call the function in a [Request], use [Def.Add].
 type Def[F any] string
 
 // Register registers fn under the name d and the given locs, which may be nil. r is typically a
 // *[Server] or a *[Registry]. It returns an error if F has an unsupported form, and otherwise
-// behaves like [Registry.Register] with [Func].
+// behaves like [Registry.Register] with [Func]. Prefer it to Registry.Register, because the
+// compiler checks that fn has the type that callers expect.
 func (d Def[F]) Register(r interface {
 	Register(name string, fn any, locs ...string) error
 }, fn F, locs []string, opts ...FuncOption,
@@ -43,11 +46,18 @@ func (d Def[F]) Register(r interface {
 // Bind returns a function that calls d through c with opts. It does not contact the cluster and is
 // cheap enough to use for each call, for example with a [Key]. It panics if F has an unsupported form.
 //
-// Unless [WithCodec] or [UseCodec] has chosen a codec, the calls use [codec.CBOR] if all types in F are concrete:
-// booleans, numbers, strings, and pointers, slices, arrays, maps and structs of them. They use JSON
-// if the codecs could disagree on any part: an interface, a type with a marshal or unmarshal method
-// (such as [time.Time]), an error, a protobuf message, a byte array, a [json.Number], or a field
-// with a cbor tag or the "string" option.
+// Prefer this method to the package-level [Bind] and [Call], whose types the compiler cannot
+// compare with the provider's.
+//
+// Unless you set a codec with [WithCodec] or [UseCodec], Bind chooses one from the types in F. It
+// uses the faster [codec.CBOR] if they consist only of booleans, numbers and strings, and of
+// pointers, slices, arrays, maps and structs of those. It uses JSON if they contain anything that
+// the two codecs could treat differently:
+//
+//   - an interface, an error value or a protobuf message
+//   - a type with a marshal or unmarshal method, such as [time.Time]
+//   - a byte array or a [json.Number]
+//   - a field with a cbor tag or the "string" option
 func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 	view := c.With(opts...)
 	var stub F
@@ -60,21 +70,25 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 	return stub
 }
 
-// Check compares F with every registration of d that calls through c can reach (see [At] and
-// [OnNode]), because a running provider may have been built from another version of the definition.
-// It does not call the function. The caller needs permission to call mpreg.peers and mpreg.describe.
+// Check verifies that the running providers of d are compatible with F. The compiler cannot ensure
+// that, because a provider may have been built from another version of the definition. Check
+// examines every registration that calls through c can reach (see [At] and [OnNode]), without
+// calling the function. The caller needs permission to call mpreg.peers and mpreg.describe.
 //
 // A provider is compatible if it accepts every argument that F can send, and F accepts every result
-// that it can return. Either side may have additional optional fields. What a node cannot describe
-// passes: a worker's function, and the output of a custom marshaler. Protobuf messages are compared
-// as the codec of c carries them: by field numbers and wire types with mpregproto.Binary, and otherwise by names.
+// that it can return. Either side may have additional optional fields. Workers' functions and the
+// output of custom marshalers are assumed to be compatible, because a node does not know their
+// types. Protobuf messages are compared as the codec of c carries them: by field numbers and wire
+// types with mpregproto.Binary, and otherwise by names.
 //
-// The error joins one *[Error] for each problem. A difference has the code [InvalidArgument] and a
-// path such as "args[1].number" in the detail "field". The detail "nodes" is a []string of the
-// providers that have it, and Node is the first. A provider that cannot be asked has the code of
-// that failure. If there is no provider, the code is [NotFound],
-// or [Unavailable] if mpreg.providers reports that a worker is restarting. With [WaitForRoute] and a
-// deadline, Check waits for a provider instead.
+// The returned error joins one *[Error] for each problem:
+//
+//   - An incompatible type has the code [InvalidArgument]. Details["field"] is its path, such as
+//     "args[1].number". Details["nodes"] is a []string of the affected providers, and [Error.Node]
+//     is the first of them.
+//   - If a provider cannot be queried, the error has the code of the failed query.
+//   - If there is no provider, the code is [NotFound], or [Unavailable] while its worker is
+//     restarting. With [WaitForRoute] and a deadline, Check waits for a provider instead.
 func (d Def[F]) Check(ctx context.Context, c *Client) error {
 	name, t := string(d), reflect.TypeFor[F]()
 	if stubOf(t) == nil {
@@ -218,8 +232,12 @@ func (c *Client) encodedSchema(t reflect.Type) (json.RawMessage, error) {
 //
 // One parameter may be an input stream: an iter.Seq2[T, error] or an [io.Reader].
 //
-// Bind does not contact the cluster. If fn does not exist or has different parameters,
-// calls of *stub fail. To share a function's name and type with its provider, use a [Def].
+// Bind does not contact the cluster. If fn does not exist or has different parameters, calls of
+// *stub fail.
+//
+// Prefer [Def.Bind], which shares the function's name and type with its provider. Use Bind to fill
+// a variable or struct field for a function that has no [Def]. Unlike Def.Bind, it always uses the
+// client's codec, and reports an invalid F as an error instead of panicking.
 func Bind[F any](c *Client, fn string, stub *F) error {
 	t := reflect.TypeFor[F]()
 	call := stubOf(t)

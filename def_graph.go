@@ -8,7 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Add adds a call of d to a request. It is like [Request.Add], but the command has the types of F:
+// Add adds a call of d to a request. Prefer it to [Request.Add], because the command's arguments
+// and result are checked against F:
 //
 //	booked := Book.Add(r, order)
 //	bookings := Mine.Add(r).After(booked)
@@ -20,8 +21,9 @@ import (
 //
 // A value must be assignable to its parameter as in Go, except that pointers do not matter and a
 // stream counts as a slice. A map[string]any or an []any may stand for a struct, map or slice, and
-// its elements are checked. Whatever has no known type passes: an interface, the result of
-// [Request.Add], and the parts of a protobuf message or of a type that encodes itself.
+// its elements are checked. Values whose type is unknown are not checked: interfaces, the results
+// of commands from [Request.Add], and the parts of a protobuf message or of a type with its own
+// marshaler.
 //
 // If the result omits a field because of "omitempty" or "omitzero", a [Command.Field] that selects
 // it yields the zero value.

@@ -26,8 +26,9 @@ import (
 //	503  Unavailable, Canceled, and NotFound for a function that has no provider
 //	504  DeadlineExceeded
 //
-// The node's own routes use the same statuses, except that they respond with 404 if a function has no
-// provider. There the function's name is part of the URL. For your users, it means that a service is down.
+// The node's own HTTP routes differ in one case: they respond with 404 for a function that has no
+// provider, because the caller named that function in the URL. HTTPStatus returns 503, because to
+// the users of your handler a missing provider means that a service is down.
 func HTTPStatus(err error) int {
 	if err == nil {
 		return http.StatusOK

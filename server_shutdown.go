@@ -45,15 +45,17 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	return nil
 }
 
-// BeforeDrain adds a function that [Server.Serve] calls before the node drains, whether its context is done or a
-// caller has asked for that. The node is no longer ready then, but still serves and makes calls. So this is where to stop
-// an HTTP or gRPC server whose handlers use the node, and to end streams that would never finish:
+// BeforeDrain adds a function that [Server.Serve] calls during shutdown, just before the node
+// drains. This includes a shutdown that mpreg.drain requests. At that point the node's readiness
+// probe fails, but the node still serves and makes calls. Use BeforeDrain to stop an HTTP or gRPC
+// server whose handlers use the node, and to end streams that would never finish:
 //
 //	server.BeforeDrain(web.Shutdown) // an *http.Server
 //
-// The functions run after [Config.LameDuck], one at a time in the order in which they were added. Together they have
-// [Config.DrainTimeout], after which their context is done, and the drain begins without waiting for them. Serve returns
-// their errors. A function that is added once they have begun is not called.
+// The functions run after [Config.LameDuck], one at a time in the order in which they were added.
+// They share one [Config.DrainTimeout]. When it expires, their context is done and the drain begins
+// without waiting for them. Serve returns their errors. A function that is added after the first
+// has started is not called.
 func (s *Server) BeforeDrain(f func(context.Context) error) {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()

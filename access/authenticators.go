@@ -17,8 +17,9 @@ import (
 //   - the https URL of a JWKS, which is fetched when the first token arrives, cached and refreshed
 //   - empty, to find that URL in the discovery document of issuedBy
 //
-// JWT makes no request. It returns an error if issuedBy or audience is empty, or if the file or URL
-// is invalid. Tokens may be up to 30 seconds early or late. See docs/guides/authentication.md.
+// Calling JWT does not fetch anything. It returns an error if issuedBy or audience is empty, or if
+// the file or URL is invalid. A token's validity period is checked with 30 seconds of tolerance for
+// clock skew. See docs/guides/authentication.md.
 //
 // identity maps the claims of a valid token to the caller's identity, or rejects the caller
 // with an error. Unless it sets [mpreg.Identity.Expires], the connection needs a new token when

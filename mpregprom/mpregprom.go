@@ -24,9 +24,9 @@ type Option func(*options)
 
 type options struct{ functions int }
 
-// MaxFunctions limits the number of distinct values of the function label. The default is 100.
-// Each function adds about 50 series for each value of the role label. Functions beyond the
-// limit are counted together as "other". Built-in functions do not count towards it.
+// MaxFunctions limits the number of distinct values of the function label. The default is 100. Each
+// function adds about 50 series for each value of the role label. Functions beyond the limit are
+// counted together as "other". Built-in functions do not count toward the limit.
 func MaxFunctions(n int) Option { return func(o *options) { o.functions = n } }
 
 // Register registers the metrics of s with r. Calls that started earlier are not counted.

@@ -21,9 +21,10 @@ import (
 //
 //	client := mpreg.NewClient(url, mpreg.UseCodec(mpregproto.Binary{}))
 //
-// Between messages the rules are those of gRPC: only field numbers and wire types matter, and unknown fields and enum
-// values are kept. Decoding a message into any other type, transcoding it and looking up a field in it need its
-// type to be registered in the program, as generated types are.
+// When one message type is decoded into another, the rules of gRPC apply: only field numbers and
+// wire types matter, and unknown fields and enum values are kept. Decoding a message into any other
+// type, transcoding it and looking up a field in it need its type to be registered in the program,
+// as generated types are.
 //
 // Binary uses the methods that vtprotobuf generates, if a message has them. Every program that imports this package can
 // decode its values. The zero value is ready to use.

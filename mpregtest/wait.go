@@ -28,12 +28,12 @@ const (
 	mostDoubts = 20
 )
 
-// WaitConverged waits until every running node has an accurate view of the nodes that it can
-// reach, directly or through others, including their functions and resources. No node may list
-// as alive a node that is stopped, killed, frozen or in another partition. Nor may it still
-// list one as suspect, unless it is isolated and so cannot confirm the failure. The views of
-// frozen nodes are ignored. WaitConverged also waits until nodes and clients have noticed their
-// lost connections, and until nodes that are joining pass their readiness probe.
+// WaitConverged waits until every running node has an accurate view of the nodes that it can reach,
+// directly or through others, including their functions and resources. Nodes that are stopped,
+// killed, frozen or in another partition must no longer be listed as alive or suspect. An isolated
+// node cannot confirm a failure, so it may still list them as suspect. The views of frozen nodes
+// are ignored. WaitConverged also waits until nodes and clients have noticed their lost
+// connections, and until nodes that are joining pass their readiness probe.
 //
 // Call it after Kill, Restart, Partition, Register or SetResources before relying on the change
 // across the cluster. A client may still need to reconnect afterwards; see

@@ -36,9 +36,9 @@ var types = map[string]string{
 // mounted node, the UI appears wherever the application mounts that handler. Add must be called
 // at most once per server.
 //
-// The assets are public and contain no cluster data. The UI fetches its data with ordinary
-// calls, and prompts for a token if the node requires one. It sends that data to POST /page/problems,
-// which finds the problems in it for any authenticated caller.
+// The assets are public and contain no cluster data. The UI fetches its data with ordinary calls,
+// and prompts for a token if the node requires one. To diagnose problems, the UI sends the fetched
+// data to POST /page/problems, which any authenticated caller may use.
 func Add(s *mpreg.Server) {
 	entries, err := fs.ReadDir(embedded, "files")
 	if err != nil {
