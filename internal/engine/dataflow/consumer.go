@@ -16,15 +16,19 @@ import (
 // counts separately.
 const maxRecomputations = 3
 
-// A Consumer is one run of a command or an element, as it reads the results of others. One goroutine at a time uses
-// it, while the scheduler goes on.
+// A Consumer supplies the arguments for one run of a command or an element, and restores the inputs that turn out to be
+// lost. One goroutine at a time uses a Consumer, concurrently with the scheduler.
+//
+// The plan builds the arguments, by replacing each binding (a reference to another command's result) with a value. The
+// plan knows only one stored value per command. For a binding that takes more, such as one that refers to an element of
+// a fan-out, the Consumer looks up the value and gives it to the plan as an override.
 type Consumer struct {
-	// Read-only.
+	// Record and Command identify what runs. They are read-only.
 	Record  *Record
-	Command *wire.Command // an element has its own, with its name and shard
+	Command *wire.Command // for an element, a command with the element's name and shard
 
 	table  *Table
-	losses map[*Record]int // how often each input was lost; nil before the first
+	losses map[*Record]int // how often each input was lost; nil before the first loss
 }
 
 // Consumer returns the consumer that computes the result of r.
@@ -32,7 +36,8 @@ func (t *Table) Consumer(r *Record) Consumer {
 	return Consumer{Record: r, Command: t.command(r), table: t}
 }
 
-// Resolve returns the command's arguments.
+// Resolve returns the command's arguments, with splices for the leased inputs, and its routing key if that comes from a
+// result.
 func (c *Consumer) Resolve() (in job.Inputs, err error) {
 	t := c.table
 	step := &t.job.Plan.Steps[c.Record.Index]
@@ -41,8 +46,10 @@ func (c *Consumer) Resolve() (in job.Inputs, err error) {
 		return in, err
 	}
 	if in.Splices != nil {
+		// Routing considers where the data is. A large input that did not fit the result store has no lease to show its
+		// location, so count it as local.
 		for _, input := range step.Inputs {
-			if n := int64(len(t.Result(input).Bytes())); n > t.job.Node.Config.KeepBytes { // the result store had no room
+			if n := int64(len(t.Result(input).Bytes())); n > t.job.Node.Config.KeepBytes {
 				in.Local += n
 			}
 		}
@@ -53,7 +60,8 @@ func (c *Consumer) Resolve() (in job.Inputs, err error) {
 	return in, err
 }
 
-// overrides returns the inputs that the plan cannot resolve by itself, or nil if there are none.
+// overrides returns one entry per binding of step, which is nil where the plan can resolve the binding by itself. If
+// all entries would be nil, the slice is nil.
 func (c *Consumer) overrides(step *plan.Step) (overrides []*plan.Override) {
 	for n := range step.Bindings {
 		o := c.override(n, &step.Bindings[n])
@@ -69,34 +77,39 @@ func (c *Consumer) overrides(step *plan.Step) (overrides []*plan.Override) {
 }
 
 // override returns the input for b, which is binding n of the command, or nil to leave it to the plan.
-func (c *Consumer) override(n int, b *plan.Binding) (o *plan.Override) {
+func (c *Consumer) override(n int, b *plan.Binding) *plan.Override {
 	t := c.table
-	switch own, source := c.Record.parent, t.records[b.From].list; {
-	case b.Element:
-		return own.item(c.Record.position, source, b)
-	case own != nil && own.shared[n] != nil:
-		return own.shared[n]
-	case source == nil:
-	case source.feeds(c.Record.Index, b):
-		return source.feed()
-	default:
-		o = source.input(b.Path, b.Default)
+	parent := c.Record.parent        // not nil if the consumer is an element of a fan-out
+	source := t.records[b.From].list // not nil if the input is a fan-out
+	if b.Element {                   // b refers to the consumer's own item of the mapped list
+		return parent.item(c.Record.position, source, b)
 	}
-	if o == nil && t.selects(b) && wire.LeaseOf(t.Result(b.From)) == nil {
+	if parent != nil && parent.shared[n] != nil {
+		return parent.shared[n]
+	}
+	if source != nil {
+		if source.feeds(c.Record.Index, b) {
+			return source.feed()
+		}
+		if o := source.input(b.Path, b.Default); o != nil {
+			return o
+		}
+	}
+	if t.resolvesField(b) && wire.LeaseOf(t.Result(b.From)) == nil {
 		return &plan.Override{Part: t.field(b)}
 	}
-	return o
+	return nil
 }
 
-// routingKey returns the hashed key that comes from a result. A key is only a hint, so a fallback that has none
-// yields 0 instead of an error.
+// routingKey reads the routing key that ref refers to, and returns its hash. A missing or invalid key is an error,
+// unless ref points into a fallback. A key is only a hint, so routingKey then returns 0, for no key.
 func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	var part plan.Part
-	switch own := c.Record.parent; {
+	switch parent := c.Record.parent; {
 	case ref.Element:
-		part = own.item(c.Record.position, c.table.records[ref.From].list, ref.Binding).Part
-	case own != nil:
-		part = own.key
+		part = parent.item(c.Record.position, c.table.records[ref.From].list, ref.Binding).Part
+	case parent != nil:
+		part = parent.key
 	default:
 		part = ref.read()
 	}
@@ -106,7 +119,7 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	if err := part.Err(); err != nil {
 		return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot take a routing key from %s: %v", ref, err)
 	}
-	if ref.Element {
+	if ref.Element { // spell out the path to this element's item, for isFallback and the error message
 		ref.Binding = &plan.Binding{From: ref.From, Path: slices.Concat(ref.Path, []string{strconv.Itoa(c.Record.position)}, ref.Item)}
 	}
 	if ref.isFallback() {
@@ -119,8 +132,8 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "invalid routing key: %s is not a number or a non-empty string%s", ref, hint)
 }
 
-// Recover recomputes the input that err reports as lost. It returns nil if the command may be dispatched
-// again, and otherwise the command's error. splices are those of the failed dispatch.
+// Recover recomputes the input that err reports as lost. It returns nil if the command may be dispatched again, and
+// otherwise the command's error. Both splices and err come from the failed dispatch.
 func (c *Consumer) Recover(ctx context.Context, splices []wire.Splice, err error) error {
 	input, lease := c.lostInput(splices, err)
 	if lease == nil {
@@ -133,7 +146,7 @@ func (c *Consumer) Recover(ctx context.Context, splices []wire.Splice, err error
 	if c.losses[input] > maxRecomputations {
 		return err
 	}
-	if failure := c.table.recomputer.recomputeWith(ctx, input, lease, c.inputs); failure != nil {
+	if failure := c.table.recomputer.recomputeInputs(ctx, input, lease, c.inputs); failure != nil {
 		return atLeastExecuted(rpcerr.From(failure), rpcerr.From(err).Executed)
 	}
 	return nil
@@ -153,7 +166,7 @@ func atLeastExecuted(e *rpcerr.Error, executed rpcerr.Executed) *rpcerr.Error {
 func (c *Consumer) lostInput(splices []wire.Splice, err error) (*Record, *wire.Lease) {
 	failure := rpcerr.From(err)
 	name, ok := failure.Details[rpcerr.DetailLostResult].(string)
-	if !ok || failure.Executed == rpcerr.ExecutedYes { // a function's own error may have any details
+	if !ok || failure.Executed == rpcerr.ExecutedYes { // a function that ran had its inputs, whatever its error claims
 		return nil, nil
 	}
 	i := slices.IndexFunc(splices, func(s wire.Splice) bool { return s.Command == name && wire.LeaseOf(s.Value) != nil })
@@ -168,8 +181,8 @@ func (c *Consumer) lostInput(splices []wire.Splice, err error) (*Record, *wire.L
 	return nil, nil
 }
 
-// inputs returns the results that the arguments refer to, possibly with duplicates. Of a fan-out it
-// returns only the elements that the command uses, so recovering all calls of a map takes linear time.
+// inputs returns the results that the arguments refer to, possibly with duplicates. For a fan-out with leased elements,
+// inputs returns only the elements that the command uses, so that recovering all calls of a map takes linear time.
 func (c *Consumer) inputs() (inputs []*Record) {
 	t := c.table
 	t.mu.Lock()
@@ -183,11 +196,13 @@ func (c *Consumer) inputs() (inputs []*Record) {
 			inputs = append(inputs, input)
 			continue
 		}
-		position, one := c.Record.position, b.Element
-		if !one {
-			position, one = l.position(b.Path)
+		// An element of a map uses the input at its own position. Otherwise the path may select an element.
+		position := c.Record.position
+		usesOneElement := b.Element
+		if !usesOneElement {
+			position, usesOneElement = l.position(b.Path)
 		}
-		if !one {
+		if !usesOneElement {
 			input.eachResult(func(r *Record) { inputs = append(inputs, r) })
 		} else if position < l.count && l.elements != nil {
 			inputs = append(inputs, l.at(position))
@@ -202,9 +217,10 @@ type reference struct {
 	*plan.Binding
 }
 
+// read returns the part that r refers to.
 func (r reference) read() plan.Part { return r.table.field(r.Binding) }
 
-// isFallback reports whether the part lies in a fallback.
+// isFallback reports whether r points into the fallback of a failed command or element, instead of a real result.
 func (r reference) isFallback() bool {
 	if l := r.table.records[r.From].list; l != nil {
 		if position, ok := l.position(r.Path); ok && l.failed[position] {

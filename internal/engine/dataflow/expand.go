@@ -12,8 +12,11 @@ import (
 // elementOverhead approximates the memory of one element in bytes, without its argument and result.
 const elementOverhead = 192
 
-// NewList creates the elements of a fan-out command: one per shard, or per item of the list that it maps over. They
-// count against the client's quota. After an error, the list is empty.
+// NewList expands the fan-out command r into its elements: one call per shard or, for a map, one per item of the list
+// that the command maps over. The elements count against the client's quota until the list is released. Inputs and a
+// routing key that are the same for all elements are looked up here, once.
+//
+// NewList returns a list even with an error, so that the fan-out can end in the usual way. That list is empty.
 func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error) {
 	step := &t.job.Plan.Steps[r.Index]
 	count := len(shards)
@@ -21,9 +24,12 @@ func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error)
 	if step.List != nil {
 		items, count, err = reference{t, step.List}.items()
 	}
-	if err == nil && !reserveElements(&t.elements, count) {
-		err = plan.TooManyElements()
-		shards = nil
+	if err == nil {
+		reserved := reserveElements(&t.elements, count)
+		if !reserved {
+			err = plan.TooManyElements()
+			shards = nil
+		}
 	}
 	l = &List{table: t, names: plan.Elements{Command: t.command(r), Shards: shards}, record: r, failed: make(map[int]bool)}
 	if err == nil {
@@ -45,7 +51,8 @@ func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error)
 	return l, err
 }
 
-// reserveElements adds n to a request's elements, unless they would exceed the limit.
+// reserveElements adds n to a request's total of elements. If the total would exceed the limit, it changes nothing and
+// reports false. Several fan-outs may be expanding concurrently.
 func reserveElements(total *atomic.Int64, n int) bool {
 	for {
 		before := total.Load()
@@ -58,7 +65,9 @@ func reserveElements(total *atomic.Int64, n int) bool {
 	}
 }
 
-// items returns the items of the list to map over. For the leased result of another fan-out it only counts them.
+// items returns the items of the list to map over, and their number. If the list is the result of another fan-out with
+// leased elements, the data is not at hand, and only the number is returned. A missing list is an error, except in a
+// fallback, which need not have the fields of a real result.
 func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
 	if err := r.table.fallbacks.inputError(r.From); err != nil {
 		return nil, 0, err
@@ -83,36 +92,42 @@ func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
 	return items, len(items), nil
 }
 
-// sharedInputs returns the fields of inputs that all elements of a fan-out use, by binding. Looking them
-// up per element would scan the input each time.
+// sharedInputs looks up the fields of inputs that all elements of a fan-out use. Looking them up per element would scan
+// the input each time. The result has one entry per binding of step, which is nil if each element must resolve the
+// binding itself.
 func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
+	// Group the bindings by input, so that one scan finds all fields of an input.
 	bySource := make(map[int][]int)
 	for n := range step.Bindings {
 		b := &step.Bindings[n]
 		if b.Element || len(b.Path) == 0 {
-			continue
+			continue // the value differs per element, or is a whole result and needs no lookup
 		}
-		if source := t.records[b.From].list; source == nil || source.input(b.Path, b.Default) == nil {
+		source := t.records[b.From].list
+		inStoredResult := source == nil || source.input(b.Path, b.Default) == nil
+		if inStoredResult {
 			bySource[b.From] = append(bySource[b.From], n)
 		}
 	}
 	shared := make([]*plan.Override, len(step.Bindings))
-	for from, numbers := range bySource {
+	for from, bindings := range bySource {
 		v := t.Value(from)
 		leased := wire.LeaseOf(t.Result(from)) != nil
 		if wire.LeaseOf(v) != nil {
-			continue
+			continue // the table has only the lease, not the data
 		}
-		paths := make([][]string, len(numbers))
-		for k, n := range numbers {
+		paths := make([][]string, len(bindings))
+		for k, n := range bindings {
 			paths[k] = step.Bindings[n].Path
 		}
 		for k, part := range plan.Extract(v, paths) {
-			if b := &step.Bindings[numbers[k]]; !part.OK && b.Default != nil {
+			if b := &step.Bindings[bindings[k]]; !part.OK && b.Default != nil {
 				part = t.field(b)
 			}
-			if part.OK && (!leased || int64(len(part.Value.Bytes())) <= t.job.Node.Config.KeepBytes) { // a node fetches a large one once
-				shared[numbers[k]] = &plan.Override{Part: part}
+			// A large field of a leased result is not sent with every element, because each node can fetch it once.
+			betterFetched := leased && int64(len(part.Value.Bytes())) > t.job.Node.Config.KeepBytes
+			if part.OK && !betterFetched {
+				shared[bindings[k]] = &plan.Override{Part: part}
 			}
 		}
 	}

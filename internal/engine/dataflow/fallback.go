@@ -13,28 +13,39 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// An optional command that fails or times out does not fail its request: a fallback replaces its
-// result. A command is also optional if all its consumers are, the caller does not get its result, and it has no
-// successors. Such a command has no fallback, so its failure propagates to the first consumer that has one.
-
-// Fallbacks tracks the optional commands of a request, and what its response leaves out.
+// Fallbacks tracks the optional commands of a request, and what its response leaves out. An optional command that fails
+// or times out does not fail its request. There are two kinds:
+//
+//   - An explicitly optional command has a fallback value from the caller, which replaces its result.
+//   - A command is implicitly optional if all its consumers are optional, the caller does not get its result, and no
+//     command is ordered after it. It has no fallback, so its result is missing and its consumers fail too.
+//
+// For example, in the graph a -> b -> c, suppose that only c has a fallback. If a fails, then b and c fail without
+// running, and the caller gets the fallback of c. The response lists all three commands as left out.
 type Fallbacks struct {
-	job      *job.Job
-	optional []bool    // by command index; nil if no command is optional
-	failures []failure // by command index; written before the consumers start
+	job *job.Job
 
-	leftOut []wire.LeftOut  // failed optional calls and missing shards, in order of failure
-	errors  job.ErrorBudget // for their errors
-	wanted  job.ErrorBudget // for those of the commands that the caller gets, which the others must not crowd out
+	// optional and failures have one entry per command, or are nil if no command is optional. A command's failure is
+	// written before its consumers start, so they read it without a lock.
+	optional []bool
+	failures []failure
+
+	// leftOut lists the failed optional calls and the missing shards, in order of failure.
+	leftOut []wire.LeftOut
+
+	// Two budgets limit the size of the errors in leftOut. The commands whose results the caller requested have their
+	// own, so that other errors cannot crowd theirs out.
+	otherErrors     job.ErrorBudget
+	requestedErrors job.ErrorBudget
 }
 
 // A failure records that a command's result is a fallback or missing.
 type failure struct {
 	failed bool
 
-	// Both are nil unless the result is missing.
-	err  *rpcerr.Error // the error of the command's consumers
-	root *rpcerr.Error // that of the consumers of the command where the failure began
+	// err and root are nil unless the result is missing.
+	err  *rpcerr.Error // the error with which the command's consumers fail
+	root *rpcerr.Error // the err field of the command where the failure began
 }
 
 // maxInputMessage limits the message of a failed input that the errors of its consumers repeat, in bytes.
@@ -42,7 +53,8 @@ const maxInputMessage = 1 << 10
 
 // Init sets up a zero Fallbacks, and reports whether the request has an optional command.
 func (f *Fallbacks) Init(j *job.Job) bool {
-	p, commands := j.Plan, j.Request.Commands
+	p := j.Plan
+	commands := j.Request.Commands
 	f.job = j
 	if !hasOptional(commands) {
 		return false
@@ -55,9 +67,9 @@ func (f *Fallbacks) Init(j *job.Job) bool {
 	}
 	for _, level := range slices.Backward(byLevel) { // visit consumers before their inputs
 		for _, i := range level {
-			used := p.Steps[i].Consumers
-			hasRequiredUse := slices.ContainsFunc(used, func(by int) bool { return !f.optional[by] })
-			needed := hasRequiredUse || f.isWanted(i) || len(p.Steps[i].Successors()) > 0
+			consumers := p.Steps[i].Consumers
+			hasRequiredUse := slices.ContainsFunc(consumers, func(consumer int) bool { return !f.optional[consumer] })
+			needed := hasRequiredUse || f.isRequested(i) || len(p.Steps[i].Successors()) > 0
 			f.optional[i] = commands[i].Optional() != nil || !needed
 		}
 	}
@@ -74,13 +86,13 @@ func hasOptional(commands []wire.Command) bool {
 	return false
 }
 
-// isWanted reports whether the caller gets a command's result.
-func (f *Fallbacks) isWanted(index int) bool {
+// isRequested reports whether the caller gets a command's result.
+func (f *Fallbacks) isRequested(index int) bool {
 	_, found := slices.BinarySearch(f.job.Plan.Results, index)
 	return found
 }
 
-// Optional reports whether a command is optional.
+// Optional reports whether a command is optional, explicitly or implicitly.
 func (f *Fallbacks) Optional(index int) bool { return len(f.optional) > 0 && f.optional[index] }
 
 // failed reports whether a command's result is a fallback or missing.
@@ -90,33 +102,35 @@ func (f *Fallbacks) failed(index int) bool { return f.optional != nil && f.failu
 func (f *Fallbacks) LeftOut() []wire.LeftOut { return f.leftOut }
 
 // Size returns the approximate size in bytes of the errors in LeftOut.
-func (f *Fallbacks) Size() int64 { return f.errors.Used() + f.wanted.Used() }
+func (f *Fallbacks) Size() int64 { return f.otherErrors.Used() + f.requestedErrors.Used() }
 
-// AddMissing lists the shards that the fan-out command index could not call. If it is optional and calls none,
-// its empty list is a fallback.
+// AddMissing lists the shards that the fan-out with the given index could not call. called is the number of shards that
+// it does call. If all shards of an explicitly optional fan-out are missing, its empty list counts as a fallback.
 func (f *Fallbacks) AddMissing(index int, missing []wire.LeftOut, called int) {
 	for _, entry := range missing {
-		entry.Error = f.errors.Fit(f.job.Env, entry.Error)
+		entry.Error = f.otherErrors.Fit(f.job.Env, entry.Error)
 		f.leftOut = append(f.leftOut, entry)
 	}
-	if called == 0 && len(missing) > 0 && f.job.Request.Commands[index].Optional() != nil {
+	allMissing := called == 0 && len(missing) > 0
+	if allMissing && f.job.Request.Commands[index].Optional() != nil {
 		f.failures[index].failed = true
 	}
 }
 
-// Apply replaces the failure of an optional command or element with its fallback, unless the request's context is done.
+// Apply turns the failure of an optional command or element into a success: it lists the error as left out, clears
+// o.Err and sets o.Value to the fallback, if any. It does nothing once ctx, the request's context, is done.
 func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 	if o.Err == nil {
 		return
 	}
-	r := cmp.Or(o.Record, new(Record))
+	r := cmp.Or(o.Record, new(Record)) // a single command has no record, and its index is 0
 	if !f.Optional(r.Index) || !job.MayFallBack(ctx) {
 		return
 	}
 	cmd := &f.job.Request.Commands[r.Index]
-	budget := &f.errors
-	if r.parent == nil && f.isWanted(r.Index) {
-		budget = &f.wanted
+	budget := &f.otherErrors
+	if r.parent == nil && f.isRequested(r.Index) {
+		budget = &f.requestedErrors
 	}
 	listed := budget.Fit(f.job.Env, o.Err)
 	f.leftOut = append(f.leftOut, wire.LeftOut{Name: cmd.Name, Loc: o.Label, Error: listed})
@@ -128,17 +142,21 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 	}
 	o.Err = nil
 	o.Value = codec.Value{}
-	switch optional := cmd.Optional(); {
-	case optional == nil:
-	case r.parent == nil && cmd.FansOut(): // it has no elements that the fallback could replace
+	optional := cmd.Optional()
+	if optional == nil {
+		return // an implicitly optional command has no fallback
+	}
+	if r.parent == nil && cmd.FansOut() {
+		// The fallback of a fan-out replaces single elements. A fan-out that failed as a whole has none.
 		o.Value = codec.Raw(codec.JSON{}, []byte("[]"))
-	default:
+	} else {
 		o.Value = optional.Fallback
 	}
 }
 
-// newFailure returns the record of a command that failed with err. The error of a consumer names its own input and the
-// command where the failure began, but none between them, or it would grow with the length of a chain.
+// newFailure returns the record of a command that failed with err. A consumer's error names the consumer's direct input
+// and the command where the failure began. It omits the commands in between, or the message would grow with the depth
+// of the graph.
 func (f *Fallbacks) newFailure(index int, err *rpcerr.Error) failure {
 	cmd := &f.job.Request.Commands[index]
 	if cmd.Optional() != nil {

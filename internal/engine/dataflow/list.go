@@ -13,32 +13,35 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A List holds the results of the elements of a fan-out. Usually the coordinator encodes them as one value
-// and treats that like any other result. But if some of them are leased, the list exists only in
-// parts: a consumer's arguments get a splice for each lease, so the data does not pass through the
-// coordinator, and a lost element is recomputed alone.
+// A List holds the results of the elements (the individual calls) of a fan-out. The scheduler calls Store or Omit as
+// each element ends, and then End. A finished list has one of two forms:
+//
+//   - Usually End encodes the results as one value, which the table treats like any other result.
+//   - If some results are leased, the list exists only in parts. A consumer's arguments get a splice for each lease,
+//     so the data does not pass through the coordinator, and a lost element is recomputed alone.
 type List struct {
-	// Immutable.
+	// These fields are immutable.
 	table  *Table
-	names  plan.Elements
-	record *Record          // of the command
-	shared []*plan.Override // by binding: parts of inputs that all elements use, or nil
-	key    plan.Part        // the routing key, if all elements take the same one from a result
+	names  plan.Elements    // the names, shards and commands of the elements
+	record *Record          // the record of the fan-out command
+	shared []*plan.Override // for each binding, the value that all elements use, or nil; see sharedInputs
+	key    plan.Part        // the routing key, if all elements take the same key from a result
 
-	// Cleared under Table.mu once no element can run again.
+	// These fields are cleared under Table.mu once no element can run again.
 	elements []Record
-	items    []codec.Value // the list to map over; nil if it is the leased result of another fan-out
+	items    []codec.Value // the list to map over; nil if that list exists only in parts
 
-	// Written only by the scheduler, until the fan-out has ended.
-	count         int   // of the elements; after End, of those that were not omitted
-	kept          []int // after End, the positions of those; nil if none was omitted
-	omitted       int
-	stored        int          // elements that have a result
-	bytes, inline int64        // size of all results, and of those that are not leased
-	leased        bool         // some result is a lease, so the list exists only in parts
-	recomputable  bool         // some result is on another node and can be recomputed
-	failed        map[int]bool // elements whose result is the fallback
-	fed           bool         // the list is too large for an argument, but all consumers take it as a stream
+	// Only the scheduler writes the remaining fields, and only until the fan-out has ended.
+	count        int          // the number of elements; End subtracts the omitted ones
+	kept         []int        // after End, the positions of the remaining elements; nil if none was omitted
+	omitted      int          // the number of omitted elements
+	stored       int          // the number of elements that have a result
+	totalBytes   int64        // the size of all results
+	inlineBytes  int64        // the size of the results that are not leased
+	leased       bool         // some result is a lease, so the list exists only in parts
+	recomputable bool         // some result is on another node and can be recomputed
+	failed       map[int]bool // the positions of the elements whose result is the fallback
+	unlimited    bool         // the list has passed the limit on held results, but no consumer needs it whole
 }
 
 // Len returns the number of elements.
@@ -51,7 +54,8 @@ func (l *List) Element(position int) *Record { return &l.elements[position] }
 func (l *List) Store(o *Outcome) *rpcerr.Error {
 	t := l.table
 	// Many small results add up to a list that no message could carry, so the later ones are leased too.
-	hold := t.shouldHold(o) || l.inline > t.job.Node.Config.MaxMessageBytes/2 && t.mayHold(o.Record)
+	inlineFull := l.inlineBytes > t.job.Node.Config.MaxMessageBytes/2
+	hold := t.shouldHold(o) || (inlineFull && t.mayHold(o.Record))
 	if err := t.put(o, hold); err != nil {
 		return err
 	}
@@ -60,11 +64,13 @@ func (l *List) Store(o *Outcome) *rpcerr.Error {
 	if lease := wire.LeaseOf(t.get(o.Record).result); lease != nil {
 		size = lease.Size
 		l.leased = true
-		l.recomputable = l.recomputable || lease.Node != t.job.Node.ID && o.Idempotent
+		if lease.Node != t.job.Node.ID && o.Idempotent {
+			l.recomputable = true
+		}
 	} else {
-		l.inline += size
+		l.inlineBytes += size
 	}
-	l.bytes += size
+	l.totalBytes += size
 	l.stored++
 	if err := l.checkSize(); err != nil {
 		return l.commandError(err)
@@ -72,7 +78,7 @@ func (l *List) Store(o *Outcome) *rpcerr.Error {
 	return nil
 }
 
-// Omit leaves an element out of the list, unless no other would remain. It reports whether it did.
+// Omit leaves an element out of the list and reports true, unless the list would become empty.
 func (l *List) Omit(element *Record) bool {
 	if l.omitted+1 == l.count {
 		return false
@@ -82,7 +88,8 @@ func (l *List) Omit(element *Record) bool {
 	return true
 }
 
-// at returns the element whose result is at an index of the finished list.
+// at returns the element whose result is at an index of the finished list. If element 1 of three was omitted, for
+// example, at(1) is element 2.
 func (l *List) at(index int) *Record {
 	if l.kept != nil {
 		index = l.kept[index]
@@ -112,24 +119,26 @@ func (l *List) shards() []string {
 	return shards
 }
 
-// checkSize fails a fan-out as soon as its list is too large for the response or for a consumer,
-// rather than after all elements have run.
+// checkSize fails a fan-out as soon as its list is too large, rather than after all elements have run.
+//
+// A list that the caller requested must fit a message. A list that some consumer needs whole may be [job.MaxHeldFactor]
+// times as large. No limit applies if each consumer takes only single elements, or a stream.
 func (l *List) checkSize() *rpcerr.Error {
 	j := l.table.job
 	limit := j.Node.Config.MaxMessageBytes
 	switch {
-	case l.record.wanted && l.bytes > limit:
+	case l.record.requested && l.totalBytes > limit:
 		return rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedYes,
 			"the results of the first %d of %d elements exceed the message limit of %d bytes; return less or split the request",
 			l.stored, l.count, limit)
-	case l.fed || l.bytes <= job.MaxHeldFactor*limit:
+	case l.unlimited || l.totalBytes <= job.MaxHeldFactor*limit:
 		return nil
 	}
-	l.fed = !l.neededWhole()
-	if l.fed {
+	l.unlimited = !l.neededWhole()
+	if l.unlimited {
 		return nil
 	}
-	return j.CheckHeld("the results of the fan-out", l.bytes)
+	return j.CheckHeld("the results of the fan-out", l.totalBytes)
 }
 
 // commandError attributes err to the fan-out, whose elements have run.
@@ -138,8 +147,11 @@ func (l *List) commandError(err *rpcerr.Error) *rpcerr.Error {
 	return err.WithExecuted(rpcerr.ExecutedYes).At(cmd.Name, cmd.Function, l.table.job.Node.Name())
 }
 
-// End completes the outcome of the fan-out, whose elements have all ended. Unless o has an error, its value becomes the
-// list of their results, or null if that exists only in parts. In all other cases the elements are released.
+// End completes o, the outcome of a fan-out whose elements have all ended:
+//
+//   - If o has an error, the elements are released.
+//   - If the list exists only in parts, o.Value stays null and the elements are kept for the consumers.
+//   - Otherwise o.Value becomes the encoded list, and the elements are released.
 func (l *List) End(o *Outcome) {
 	if l.omitted > 0 {
 		l.closeGaps()
@@ -164,11 +176,13 @@ func (l *List) End(o *Outcome) {
 	o.Value = v
 }
 
-// encode returns the list of values. The limits of checkSize apply again, because arrays grow in JSON.
+// encode encodes values as one list. The limits of checkSize apply again, because binary arrays grow when they are
+// converted to JSON.
 func (l *List) encode(values []codec.Value) (codec.Value, *rpcerr.Error) {
 	j := l.table.job
-	name, limit := "message_bytes", j.Node.Config.MaxMessageBytes
-	if !l.record.wanted {
+	name := "message_bytes"
+	limit := j.Node.Config.MaxMessageBytes
+	if !l.record.requested {
 		name = "result_bytes"
 		limit *= job.MaxHeldFactor
 	}
@@ -196,18 +210,21 @@ func (l *List) release() {
 	l.items = nil
 }
 
-// position returns the element that the first step of path selects, if any.
+// position parses the first step of path as an index into the list. It reports false unless the index is in range and
+// in canonical form: "1", but not "01" or "+1".
 func (l *List) position(path []string) (int, bool) {
 	if len(path) == 0 {
 		return 0, false
 	}
 	n, err := strconv.Atoi(path[0])
-	return n, err == nil && n >= 0 && n < l.count && strconv.Itoa(n) == path[0]
+	inRange := err == nil && n >= 0 && n < l.count
+	return n, inRange && strconv.Itoa(n) == path[0]
 }
 
-// item returns what b selects of an element of a map. source is the fan-out whose result b refers to, or nil.
+// item returns the input for the map's element at position: the corresponding item of the mapped list, or the field
+// b.Item of that item. source is the fan-out whose result b refers to, or nil for an ordinary result.
 func (l *List) item(position int, source *List, b *plan.Binding) *plan.Override {
-	if source != nil && len(b.Item) > 0 { // the element may lie in a fallback, which need not have the field
+	if source != nil && len(b.Item) > 0 { // the item may lie in a fallback, which need not have the field
 		if o := source.input(slices.Concat(b.Path, []string{strconv.Itoa(position)}, b.Item), b.Default); o != nil {
 			return o
 		}
@@ -219,13 +236,14 @@ func (l *List) item(position int, source *List, b *plan.Binding) *plan.Override 
 	items := l.items
 	l.table.mu.Unlock()
 	if position >= len(items) {
-		return new(plan.Override) // released
+		return new(plan.Override) // the items were released, so the input is missing
 	}
 	return &plan.Override{Part: fieldOf(items[position], b.Item, b.Default)}
 }
 
-// input returns the part at path of the fan-out's result, or d if that omits it. It returns nil if the part can be read from
-// the stored result.
+// input returns the part at path of the fan-out's result, with d as the default for an omitted field. It handles paths
+// into an element's fallback, and lists that exist only in parts. In other cases it returns nil, and the caller reads
+// the part from the encoded list in the table.
 func (l *List) input(path []string, d *wire.Default) *plan.Override {
 	position, ok := l.position(path)
 	switch {
@@ -237,8 +255,9 @@ func (l *List) input(path []string, d *wire.Default) *plan.Override {
 	case ok:
 		return l.elementInput(position, path[1:], d)
 	case len(path) > 0:
-		return new(plan.Override)
+		return new(plan.Override) // the path names no element, so the input is missing
 	}
+	// An empty path selects the whole list.
 	elements := make([]plan.Override, l.count)
 	complete := true
 	for i := range elements {
@@ -248,7 +267,8 @@ func (l *List) input(path []string, d *wire.Default) *plan.Override {
 	return &plan.Override{Part: plan.Part{OK: complete}, Codec: l.table.job.Codec, Elements: elements}
 }
 
-// elementInput returns the part at path of an element's result, or d if that omits it.
+// elementInput returns the part at path of an element's result, with d as the default for an omitted field. For a
+// leased result it returns the lease and the path, and the consumer's node selects the part.
 func (l *List) elementInput(position int, path []string, d *wire.Default) *plan.Override {
 	var v codec.Value
 	l.table.mu.Lock()
@@ -256,7 +276,7 @@ func (l *List) elementInput(position int, path []string, d *wire.Default) *plan.
 	if ok {
 		element := l.at(position)
 		v = element.result
-		position = element.position
+		position = element.position // an element keeps its name when earlier ones are omitted
 	}
 	l.table.mu.Unlock()
 	switch {

@@ -16,34 +16,43 @@ type Rerunner interface {
 	Rerun(ctx context.Context, r *Record) Outcome
 }
 
-// A recomputer restores lost results. The first consumer that misses one reruns its command, and the others wait. It
-// is safe for concurrent use.
+// A recomputer restores lost results by running their commands again. It is safe for concurrent use.
+//
+// The first consumer that misses a result becomes the leader of its recomputation. The leader confirms the loss,
+// recomputes any inputs that were already released, and reruns the command. Other consumers wait and share the outcome.
+// But if the leader is canceled or times out, a waiting consumer takes over, because it may have more time.
 type recomputer struct {
 	table    *Table
 	rerunner Rerunner
 
-	mu      sync.Mutex                 // acquired before Table.mu
-	pending map[*Record]*recomputation // nil before the first
+	mu      sync.Mutex                 // mu is acquired before Table.mu
+	pending map[*Record]*recomputation // the recomputations in progress; allocated on first use
 }
 
 // A recomputation is a rerun, in progress, of a command whose result was lost.
 type recomputation struct {
 	done chan struct{}
 
-	// Set before done is closed.
+	// The leader sets these fields before it closes done.
 	err       error
-	abandoned bool // the consumer that ran it gave up, so err says nothing about the result
+	abandoned bool // the leader was canceled or timed out, so err does not apply to other consumers
 }
 
-// recomputeWith recomputes a consumer's lost input. If its holder is unreachable, the consumer's other inputs on
-// that node are recomputed concurrently.
-func (c *recomputer) recomputeWith(ctx context.Context, input *Record, lost *wire.Lease, others func() []*Record) error {
+// recomputeInputs recomputes a consumer's lost input. others returns all inputs of the consumer.
+//
+// If this node has no connection to the holder, the other inputs on that holder are probably lost too. Rather than find
+// them one failed dispatch at a time, up to Config.MaxParallel helper goroutines recompute the idempotent ones
+// concurrently. The error concerns only input.
+func (c *recomputer) recomputeInputs(ctx context.Context, input *Record, lost *wire.Lease, others func() []*Record) error {
 	j := c.table.job
-	if m := c.table.leases.Cluster.ByID(lost.Node); lost.Node == j.Node.ID || m != nil && m.Link() != nil {
+	holder := c.table.leases.Cluster.ByID(lost.Node)
+	reachable := lost.Node == j.Node.ID || (holder != nil && holder.Link() != nil)
+	if reachable {
 		return c.recompute(ctx, input, lost)
 	}
 	helpers := 0
 	finished := make(chan struct{}, j.Node.Config.MaxParallel)
+	// awaitHelpers waits until at most the given number of helpers still run.
 	awaitHelpers := func(remaining int) {
 		for ; helpers > remaining; helpers-- {
 			j.Waits.Wait(context.WithoutCancel(ctx), job.Until{Event: finished, Sibling: true})
@@ -54,7 +63,8 @@ func (c *recomputer) recomputeWith(ctx context.Context, input *Record, lost *wir
 	for _, other := range others() {
 		state := c.table.get(other)
 		lease := state.lease()
-		if seen[other] || lease == nil || lease.Node != lost.Node || !state.idempotent {
+		sameHolder := lease != nil && lease.Node == lost.Node
+		if seen[other] || !sameHolder || !state.idempotent {
 			continue
 		}
 		seen[other] = true
@@ -91,11 +101,15 @@ func (c *recomputer) recompute(ctx context.Context, r *Record, lost *wire.Lease)
 	}
 }
 
-// join returns the recomputation of a result, or nil if it needs none. first says that the caller must lead it.
+// join returns the recomputation of a result, or nil if the result has been restored already. first reports that the
+// recomputation is new, and the caller must lead it.
 func (c *recomputer) join(r *Record, lost *wire.Lease) (pending *recomputation, first bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if state := c.table.get(r); state.lease() != lost || lost == nil && !state.released {
+	state := c.table.get(r)
+	leaseReplaced := state.lease() != lost
+	valueRestored := lost == nil && !state.released
+	if leaseReplaced || valueRestored {
 		return nil, false
 	}
 	if pending := c.pending[r]; pending != nil {
@@ -108,9 +122,9 @@ func (c *recomputer) join(r *Record, lost *wire.Lease) (pending *recomputation, 
 	return c.pending[r], true
 }
 
-// lead runs a recomputation, and passes its outcome to those who wait.
+// lead runs a recomputation, and passes its outcome to the waiting consumers.
 func (c *recomputer) lead(ctx context.Context, r *Record, lost *wire.Lease, pending *recomputation) error {
-	pending.err = c.table.job.GoexitError(r.Index) // what waiters see after runtime.Goexit
+	pending.err = c.table.job.GoexitError(r.Index) // the outcome if runtime.Goexit keeps restore from returning
 	defer func() {
 		c.mu.Lock()
 		delete(c.pending, r)
@@ -119,13 +133,15 @@ func (c *recomputer) lead(ctx context.Context, r *Record, lost *wire.Lease, pend
 	}()
 	pending.err = c.restore(ctx, r, lost)
 	if pending.err != nil {
-		_, limited := ctx.Deadline() // another node may report the timeout before the timer here has fired
-		pending.abandoned = ctx.Err() != nil || limited && rpcerr.From(pending.err).Code == rpcerr.DeadlineExceeded
+		// Another node may report the leader's timeout before the timer of ctx has fired.
+		_, hasDeadline := ctx.Deadline()
+		pending.abandoned = ctx.Err() != nil || (hasDeadline && rpcerr.From(pending.err).Code == rpcerr.DeadlineExceeded)
 	}
 	return pending.err
 }
 
-// restore makes a result available again: from its holder if that still has it, and otherwise by a rerun.
+// restore makes a result available again. It reruns the command only if the result was released, or if confirmLoss
+// finds that the result is gone.
 func (c *recomputer) restore(ctx context.Context, r *Record, lost *wire.Lease) error {
 	t := c.table
 	if t.get(r).released {
@@ -141,8 +157,9 @@ func (c *recomputer) restore(ctx context.Context, r *Record, lost *wire.Lease) e
 	return c.rerun(ctx, r, confirmed)
 }
 
-// rerun runs a command again, after recomputing those of its inputs that were released. gone is nil if its own result
-// was released too.
+// rerun runs a command again and stores its result, after recomputing any of its inputs that were released. It fails
+// unless the command is idempotent. gone describes the loss for error messages, and is nil if the result was released
+// instead of lost.
 func (c *recomputer) rerun(ctx context.Context, r *Record, gone *loss) error {
 	t := c.table
 	cmd := t.command(r)
@@ -165,8 +182,10 @@ func (c *recomputer) rerun(ctx context.Context, r *Record, gone *loss) error {
 	t.job.Node.Counters.Add(observe.Recomputations, 1)
 	o := c.rerunner.Rerun(ctx, r)
 	if o.Err != nil {
-		failure := o.Err.WithExecuted(rpcerr.ExecutedYes) // it ran the first time
-		if failure.Code == rpcerr.NotFound || failure.Code == rpcerr.ResourceExhausted || failure.Code == rpcerr.Unavailable {
+		failure := o.Err.WithExecuted(rpcerr.ExecutedYes) // the command ran the first time
+		switch failure.Code {
+		case rpcerr.NotFound, rpcerr.ResourceExhausted, rpcerr.Unavailable:
+			// No provider could take the rerun, so report the loss as the cause.
 			failure.Code = rpcerr.Unavailable
 			failure.Message = fmt.Sprintf("result %s and cannot be recomputed: %s", gone, o.Err.Message)
 		}

@@ -8,44 +8,45 @@ import (
 
 // An Outcome is the result or the error of a command or an element.
 type Outcome struct {
-	Record     *Record // nil for a single command
-	Label      string  // after an error, the shard or index of the element concerned, if any
+	Record     *Record // nil if the request is a single command, which has no Table
+	Label      string  // the shard or index of the element that caused Err, if any
 	Value      codec.Value
 	Err        *rpcerr.Error
-	Node       string // id of the node that ran the command
+	Node       string // the ID of the node that ran the command
 	Idempotent bool   // the command succeeded, and may run again
 }
 
 // A Record is the coordinator's record of the result of a command, or of an element of a fan-out.
 type Record struct {
-	// Immutable.
-	Index    int   // of the command
-	parent   *List // the list of an element; nil for a command
-	position int   // of an element in its list
+	// These fields identify the result. They are immutable.
+	Index    int   // the command's index in the request; an element has the index of its fan-out
+	parent   *List // the list that an element belongs to; nil for a command
+	position int   // an element's position in parent
 
-	// How a command's result is used. Immutable.
-	wanted    bool // the caller asked for it
-	pinned    bool // it must come to this node
-	inspected bool // this node reads it, for a routing key or a list to map over
-	gathered  bool // if it is a fan-out's, this node needs it as one value
+	// These fields describe how a command's result is used. They are immutable, and false for an element.
+	requested   bool // the caller asked for the result
+	pinned      bool // the result must be sent to the coordinator, however large it is
+	readLocally bool // the coordinator reads the result, for a routing key or a list to map over
+	gathered    bool // the coordinator needs the result as one value, so a fan-out may not lease its elements
 
-	omitted bool // see List.Omit; written by the scheduler before the fan-out ends
+	// omitted reports that [List.Omit] has left this element out. The scheduler sets it before the fan-out ends.
+	omitted bool
 
-	// Used only by the retention, and only for a command.
-	consumers int      // unfinished commands that use the result
-	cachedAt  []string // other nodes that fetched the result and may cache it
+	// The retention maintains these fields, for commands only.
+	consumers int      // the number of unfinished commands that use the result
+	cachedAt  []string // the nodes that may have fetched and cached the result
 
-	// Guarded by Table.mu.
+	// Table.mu guards the remaining fields.
 	stored
-	value     *codec.Value // the value itself if it is leased locally and this node needs it; else nil
-	fields    *codec.Index // of the value; nil until it is needed
-	heldBytes int64        // bytes held here until the response or the release
-	list      *List        // set once, when a fan-out command is expanded
+	value     *codec.Value // the data behind a local lease, if the coordinator needs the data too; otherwise nil
+	fields    *codec.Index // an index of the result's fields; nil until Table.indexOf builds it
+	heldBytes int64        // this result's share of Table.heldBytes
+	list      *List        // the elements of a fan-out command; set once, when the command is expanded
 }
 
-// stored is the state of a record's result.
+// stored is the current state of a result. It is a type of its own so that Table.get can return a snapshot.
 type stored struct {
-	result     codec.Value // may be a lease; null for a fan-out that has leased elements
+	result     codec.Value // the value or its lease; null for a fan-out that has leased elements
 	idempotent bool        // the command may run again; a fan-out as a whole may not
 	elided     bool        // the result went straight to the next command of a chain, and no node has it
 	released   bool        // no node has the result any more
@@ -62,8 +63,9 @@ func (r *Record) Label() string {
 	return r.parent.names.Label(r.position)
 }
 
-// MayStayRemote reports whether only other commands need a command's result, wherever they run.
-func (r *Record) MayStayRemote() bool { return !r.wanted && !r.pinned }
+// MayStayRemote reports whether a command's result may stay on the node that produced it, because neither the caller
+// nor the coordinator needs the data.
+func (r *Record) MayStayRemote() bool { return !r.requested && !r.pinned }
 
 // eachResult calls visit for the record of a command and those of its elements. Table.mu must be held.
 func (r *Record) eachResult(visit func(*Record)) {

@@ -14,20 +14,28 @@ const (
 	maxVisits = 64
 )
 
-// A retention decides when results are released: after their last consumer, unless they may be needed to recompute
-// another. Only the scheduler's goroutine uses it.
+// A retention decides when results are released. Only the scheduler's goroutine uses it.
+//
+// Normally a result is released when its last consumer has finished. But a finished consumer may have to run again, if
+// its own result is on another node and is lost there. Take the graph a -> b -> c, where the result of a is small and
+// that of b is leased on another node. Recomputing b would need a, so a is retained until b is released.
+//
+// Retained results wait in a queue, and each command that finishes rechecks a few of them. [Table.Close] releases
+// whatever remains.
 type retention struct {
 	table    *Table
-	retained []int // results without consumers, kept for recomputation
+	retained []int // the queue of retained results, as command indexes
 }
 
-// noteCopies records that the node that ran a call may have cached its leased inputs.
+// noteCopies records that the node that ran a call may have cached the call's leased inputs. When an input is released,
+// that node is notified as well as the holder.
 func (r *retention) noteCopies(o *Outcome) {
 	t := r.table
 	for _, index := range t.job.Plan.Steps[o.Record.Index].Inputs {
 		input := &t.records[index]
 		lease := wire.LeaseOf(t.Result(index))
-		fetched := lease != nil && o.Node != lease.Node || input.list != nil && input.list.leased
+		heldElsewhere := lease != nil && o.Node != lease.Node
+		fetched := heldElsewhere || (input.list != nil && input.list.leased)
 		if fetched && o.Node != "" && !slices.Contains(input.cachedAt, o.Node) {
 			input.cachedAt = append(input.cachedAt, o.Node)
 		}
@@ -53,35 +61,43 @@ func (r *retention) releaseInputs(command int) {
 
 // releaseUnused releases a result that has no consumers left, or retains it for recomputation.
 func (r *retention) releaseUnused(index int) {
-	if r.needed(index) {
+	if r.shouldRetain(index) {
 		r.retained = append(r.retained, index)
 		return
 	}
 	r.table.release(&r.table.records[index])
 }
 
-// needed reports whether to retain a result because a consumer may have to run again. A
-// large result is retained only if it cannot be recomputed itself.
-func (r *retention) needed(index int) bool {
+// shouldRetain reports whether to retain a result whose consumers have all finished. A result is retained if a consumer
+// may have to run again. A leased result is large, so it is retained only if it also cannot be recomputed itself.
+//
+// If the search for such a consumer exceeds maxVisits, a small result is retained to be safe, and a leased result is
+// released.
+func (r *retention) shouldRetain(index int) bool {
 	t := r.table
 	state := t.get(&t.records[index])
 	budget := maxVisits
 	switch lease := state.lease(); {
 	case state.elided:
-		return false // there is nothing to retain
+		return false // the result stayed inside a chain, so there is nothing to retain
 	case lease == nil:
-		return r.consumerMayRerun(index, &budget) || budget < 0
+		mayRerun := r.consumerMayRerun(index, &budget)
+		undecided := budget < 0
+		return mayRerun || undecided
 	case lease.Node != t.job.Node.ID && state.idempotent:
-		return false // its own inputs were retained
-	case lease.Node == t.job.Node.ID && r.reproducible(index, &budget):
-		return false
+		return false // a remote result can be recomputed, because its own inputs are retained for that
+	case lease.Node == t.job.Node.ID:
+		if r.reproducible(index, &budget) {
+			return false
+		}
 	}
 	budget = maxVisits
 	return r.consumerMayRerun(index, &budget)
 }
 
-// reproducible reports whether a result can be recomputed without any retained input. None is retained for
-// a result on this node, which cannot be lost. Each visit decrements budget.
+// reproducible reports whether a result can be recomputed from scratch: its command and all direct and indirect inputs
+// are idempotent. A result on this node needs this stricter test, because it cannot be lost and so no inputs are
+// retained for it. Each visit decrements budget, and the answer is false once budget is negative.
 func (r *retention) reproducible(index int, budget *int) bool {
 	t := r.table
 	*budget--
@@ -91,8 +107,9 @@ func (r *retention) reproducible(index int, budget *int) bool {
 	return !slices.ContainsFunc(t.job.Plan.Steps[index].Inputs, func(input int) bool { return !r.reproducible(input, budget) })
 }
 
-// consumerMayRerun reports whether a consumer of a result may have to run again, because another node
-// holds its output. Each visit decrements budget.
+// consumerMayRerun reports whether a consumer of a result may have to run again. That takes an idempotent consumer
+// whose own result did not come to this node. If the consumer's result is already released, it matters only if one of
+// its consumers may run again in turn. Each visit decrements budget, and the answer is false once budget is negative.
 func (r *retention) consumerMayRerun(index int, budget *int) bool {
 	t := r.table
 	for _, consumer := range t.job.Plan.Steps[index].Consumers {
@@ -101,12 +118,16 @@ func (r *retention) consumerMayRerun(index int, budget *int) bool {
 			return false
 		}
 		t.mu.Lock() // a fan-out may be expanding
-		state, list := t.records[consumer].stored, t.records[consumer].list
+		state := t.records[consumer].stored
+		list := t.records[consumer].list
 		t.mu.Unlock()
 		lease := state.lease()
-		remote := state.elided || lease != nil && lease.Node != t.job.Node.ID
-		mayRerun := remote && state.idempotent || list != nil && list.recomputable
-		if mayRerun && (!state.released || r.consumerMayRerun(consumer, budget)) {
+		remote := state.elided || (lease != nil && lease.Node != t.job.Node.ID)
+		recomputable := (remote && state.idempotent) || (list != nil && list.recomputable)
+		if !recomputable {
+			continue
+		}
+		if !state.released || r.consumerMayRerun(consumer, budget) {
 			return true
 		}
 	}
