@@ -2,38 +2,42 @@ package graph
 
 import "sync"
 
-// An inbox passes finished tasks to the scheduler's driver, and elects that driver. It holds at most the active tasks.
-// It is safe for concurrent use.
+// An inbox passes finished tasks to the driver, the one goroutine that currently runs the [Scheduler]. It also elects
+// the driver: a goroutine that adds a task while there is none becomes the driver.
+//
+// A driver can resign only while the inbox is empty, and under the same lock, so no task is left without a driver to
+// handle it. An inbox holds at most the scheduler's active tasks. It is safe for concurrent use.
 type inbox struct {
-	mu     sync.Mutex
-	driven bool
-	ended  []*task
-	two    [2]*task // backs ended at first
+	mu        sync.Mutex
+	hasDriver bool
+	ended     []*task  // the finished tasks that the driver has not taken yet
+	backing   [2]*task // the initial array of ended, which saves an allocation
 }
 
-// open makes the caller the first driver.
+// open makes the caller the first driver. It must be called before any task starts.
 func (in *inbox) open() {
-	in.driven = true
-	in.ended = in.two[:0]
+	in.hasDriver = true
+	in.ended = in.backing[:0]
 }
 
-// put adds a task, and reports whether there is a driver. If not, the caller has become the driver.
-func (in *inbox) put(t *task) (driven bool) {
+// put adds a finished task, and reports whether there already was a driver. If not, the caller has become the driver.
+func (in *inbox) put(t *task) (hasDriver bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	driven = in.driven
-	in.driven = true
+	hasDriver = in.hasDriver
+	in.hasDriver = true
 	in.ended = append(in.ended, t)
-	return driven
+	return hasDriver
 }
 
-// take returns a task, or nil if there is none. If resign is set, the caller then ceases to be the driver.
-func (in *inbox) take(resign bool) *task {
+// take returns the newest task to the driver, or nil if the inbox is empty. If the inbox is empty and resignIfEmpty is
+// set, the caller ceases to be the driver.
+func (in *inbox) take(resignIfEmpty bool) *task {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	n := len(in.ended) - 1
 	if n < 0 {
-		in.driven = !resign
+		in.hasDriver = !resignIfEmpty
 		return nil
 	}
 	t := in.ended[n]
