@@ -6,6 +6,14 @@
 // This package only assembles a request from the packages below it, and responds. docs/ARCHITECTURE.md shows how
 // they fit together.
 //
+// A request is either a single command, which runs as one dispatch task, or a graph, which needs a scheduler. A chain
+// is a linear part of a graph that its coordinator has sent to this node as one request. A transport is the code that
+// receives a request and writes its response. A carrier is the goroutine that currently advances a request. It may be
+// the read goroutine of a connection, and must then hand off the read loop before it blocks.
+//
+// Read engine.go first, and then follow a request through prepare.go, execution.go and response.go. memory.go has the
+// rules for reusing memory, and inprocess.go is the entry for requests without a connection.
+//
 // Engine and InProcess are safe for concurrent use. After Start, only Interrupt and Abandon may be called on an
 // Execution, from any goroutine, until the Responder's Done.
 //
