@@ -12,60 +12,85 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A Budget charges a request's results to its client, so that one that reads slowly cannot fill the node's memory.
+// A Budget charges a request's results to its client, so that a client that reads slowly cannot fill the node's memory.
 //
-// A single command holds its reservation until the response. A command of a graph has one only while it runs, and the
-// graph accounts for the result afterwards: if it stayed reserved, the graph would wait for its own end.
+// Before a command runs, it reserves the expected size of its result in an [admission.Quota] (TryReserve, Reserve). The
+// actual size improves later estimates (Record). When the request responds, a charge for the response replaces the
+// reservations (ChargeResponse, ReleaseResponse).
 //
-// Each result is reserved on the node that will hold it. If that node has no quota of the graph's client, it uses the one
-// that such graphs share; see quota.
+// A single call holds its reservation until the response. A command of a graph holds its reservation only while it
+// runs, and the graph accounts for the result afterwards. Otherwise later commands would wait for budget that only the
+// end of their own graph can free.
+//
+// Each result is reserved on the node that will hold it. The quota method decides which quota pays.
 type Budget struct {
-	job   *Job
-	relay *admission.Quota // of the node that forwarded the request; may be nil
-	ahead int64            // the relay's earlier requests that were running, if this one may be handed back; see handBackSize
+	job *Job
+	// relay is the quota of the node that forwarded the request. It may be nil.
+	relay *admission.Quota
+	// requestsAhead is the number of the relay's requests that were running when this request arrived. It is 0 if this
+	// request cannot be handed back; see handBackSize.
+	requestsAhead int64
 
-	used atomic.Bool // held is not nil; it saves the lock for the many requests with small results
-	mu   sync.Mutex
-	held map[*wire.Command]*admission.Reservation
+	// hasReservations reports whether the map below exists. The many requests with small results reserve nothing, and
+	// the flag saves them the lock.
+	hasReservations atomic.Bool
+	mu              sync.Mutex
+	reservations    map[*wire.Command]*admission.Reservation
 
-	// Set by ChargeResponse.
-	response int64 // bytes charged to the client's quota
-	unread   bool  // they also count as unread results
+	// responseBytes is the charge for the response, as set by ChargeResponse.
+	responseBytes int64
+	// responseUnread reports whether responseBytes also count as results that wait to be read from a connection.
+	responseUnread bool
 }
 
 // A Relay is the node that forwarded a request.
 type Relay struct {
-	Quota    *admission.Quota // of its connection
-	InFlight int64            // its requests on this node, including this one
-	Resends  bool             // it supports [wire.FeatureResend]
+	// Quota is the quota of the relay's connection.
+	Quota *admission.Quota
+	// InFlight counts the relay's requests on this node, including the current request.
+	InFlight int64
+	// Resends reports whether the relay supports [wire.FeatureResend].
+	Resends bool
 }
 
-// SetRelay must be called before any command of a forwarded request starts.
+// SetRelay records the node that forwarded the request. It must be called before any command starts.
+//
+// If the size of the function's results is still unknown for this relay, and other requests of the relay are running,
+// the call may later be handed back; see handBackSize.
 func (b *Budget) SetRelay(relay Relay) {
 	j := b.job
 	b.relay = relay.Quota
-	if !relay.Resends || relay.InFlight < 2 || !b.mayHandBack() {
+	onlyRequest := relay.InFlight < 2
+	if !relay.Resends || onlyRequest || !b.mayHandBack() {
 		return
 	}
 	if _, known := j.Admission.ClientResultSize(b.relay, j.Request.Commands[0].Function); !known {
-		b.ahead = relay.InFlight - 1
+		b.requestsAhead = relay.InFlight - 1
 	}
 }
 
 // mayHandBack reports whether the request is a plain call whose result goes straight to its coordinator.
 func (b *Budget) mayHandBack() bool {
 	j := b.job
-	return j.Origin.Hops == 1 && j.IsSingle() && !j.Request.Stream && j.Request.LeaseThreshold == 0
+	fromCoordinator := j.Origin.Hops == 1
+	return fromCoordinator && j.IsSingle() && !j.Request.Stream && j.Request.LeaseThreshold == 0
 }
 
-// handBackSize returns the size of the function's results if they have turned out to be large since the call arrived, and
-// otherwise 0. The relay then has no reservation for it. Those of its calls that would fit one client's budget go ahead.
+// handBackSize returns the size of the function's results if the call must be handed back to its relay, and otherwise
+// 0.
+//
+// A relay that does not know yet that a function's results are large forwards calls without reserving for them. If the
+// results turn out to be large while a call waits here, the call fails with a [wire.ResendError]. The relay, which
+// alone can tell whether the client reads its results, then reserves and sends the call again.
+//
+// A call still runs if the results of the requests ahead of it would fit one client's budget, or if it has an input
+// stream.
 func (b *Budget) handBackSize(cmd *wire.Command) int64 {
-	if b.ahead == 0 {
+	if b.requestsAhead == 0 {
 		return 0
 	}
 	size, _ := b.job.Admission.ClientResultSize(b.relay, cmd.Function)
-	if b.relay.Fits(b.ahead*size) || b.job.Request.Input() != nil {
+	if b.relay.Fits(b.requestsAhead*size) || b.job.Request.Input() != nil {
 		return 0
 	}
 	return size
@@ -73,13 +98,15 @@ func (b *Budget) handBackSize(cmd *wire.Command) int64 {
 
 // Expect makes later reservations for cmd expect a result of this size.
 func (b *Budget) Expect(cmd *wire.Command, size int64) {
-	size = min(size, b.job.Node.Config.MaxInFlightBytes) // it comes from another node
+	// The size comes from another node, so it is capped.
+	size = min(size, b.job.Node.Config.MaxInFlightBytes)
 	quota, _ := b.quota()
 	b.job.Admission.LearnResult(quota, admission.Result{Function: cmd.Function, Size: size})
 }
 
-// reader returns the quota of whoever reads the response from a connection, or nil. Nested requests have none.
-func (b *Budget) reader() *admission.Quota {
+// readerQuota returns the quota of the client or relay that reads the response from a connection. It returns nil if
+// there is no such reader, as for a nested request.
+func (b *Budget) readerQuota() *admission.Quota {
 	switch origin := &b.job.Origin; {
 	case origin.nested:
 		return nil
@@ -89,26 +116,30 @@ func (b *Budget) reader() *admission.Quota {
 	return b.relay
 }
 
-// quota returns the quota against which results are reserved and learned, or nil. reserves reports whether calls need a
-// reservation.
+// quota returns the quota in which results are reserved and their sizes are recorded, or nil. reserves reports whether
+// calls need a reservation.
 func (b *Budget) quota() (quota *admission.Quota, reserves bool) {
 	j := b.job
-	reader := b.reader()
+	reader := b.readerQuota()
 	partOfGraph := !j.IsSingle() || j.Request.LeaseThreshold > 0
 	switch {
-	case reader != nil && b.relay == nil: // a client of this node
+	case reader != nil && b.relay == nil:
+		// A client of this node pays for its own results.
 		return reader, true
 	case b.relay != nil && b.relay.Congested():
+		// Unread results are piling up on the relay's connection, so its calls must wait here too.
 		return reader, true
-	case partOfGraph: // in process, or forwarded with results that stay here
+	case partOfGraph:
+		// The graph was sent in process, or was forwarded with results that stay here. Such graphs share one quota for
+		// each nesting depth.
 		return j.Admission.GraphQuota(j.Request.Nesting.Depth()), true
 	}
-	// A relay has reserved for each of its clients, who must not delay each other here. A single call in process is limited
-	// by its caller.
+	// A single call that was forwarded or sent in process needs no reservation. A relay has already reserved for each
+	// of its clients, who must not delay each other here. A call in process is limited by its caller.
 	return reader, false
 }
 
-// streams reports whether the result of cmd is a stream. That needs no reservation, because it has flow control.
+// streams reports whether the result of cmd is a stream. A stream needs no reservation, because it has flow control.
 func (b *Budget) streams(cmd *wire.Command) bool {
 	j := b.job
 	return j.Request.Stream && (j.IsSingle() || cmd.Name == j.Request.Commands[j.Plan.Results[0]].Name)
@@ -127,8 +158,8 @@ func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	return ok
 }
 
-// Reserve waits for the budget that TryReserve or TryStart could not get. It fails if ctx is done, or if the call must wait
-// on its relay instead.
+// Reserve waits for the budget that TryReserve or TryStart could not get. It fails if ctx is done, or if the call is
+// handed back to wait on its relay; see handBackSize.
 func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	b.Release(cmd)
 	if size := b.handBackSize(cmd); size > 0 {
@@ -147,7 +178,9 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	return nil
 }
 
-// TryStart is like TryReserve for a command that may have waited for a concurrency limit since it reserved.
+// TryStart confirms the reservation of a command that is about to run. The command may have waited for a concurrency
+// limit since it reserved, and the reservation may have expired or proved too small meanwhile. TryStart then tries to
+// reserve again. If it reports false, the caller must wait with Reserve.
 func (b *Budget) TryStart(cmd *wire.Command) bool {
 	if b.handBackSize(cmd) > 0 {
 		return false
@@ -164,43 +197,45 @@ func (b *Budget) TryStart(cmd *wire.Command) bool {
 
 // Release releases the reservation of cmd, if it has one.
 func (b *Budget) Release(cmd *wire.Command) {
-	if !b.used.Load() {
+	if !b.hasReservations.Load() {
 		return
 	}
 	b.mu.Lock()
-	r := b.held[cmd]
-	delete(b.held, cmd)
+	r := b.reservations[cmd]
+	delete(b.reservations, cmd)
 	b.mu.Unlock()
 	r.Release()
 }
 
-// hold stores the reservation of cmd, which may be nil.
+// hold stores r as the reservation of cmd. It does nothing if r is nil.
 func (b *Budget) hold(cmd *wire.Command, r *admission.Reservation) {
 	if r == nil {
 		return
 	}
 	b.mu.Lock()
-	if b.held == nil {
-		b.held = make(map[*wire.Command]*admission.Reservation)
-		b.used.Store(true)
+	if b.reservations == nil {
+		b.reservations = make(map[*wire.Command]*admission.Reservation)
+		b.hasReservations.Store(true)
 	}
-	other := b.held[cmd] // of a hedged attempt
-	b.held[cmd] = r
+	// A hedged attempt of the same command may have reserved too. A command keeps only one reservation.
+	replaced := b.reservations[cmd]
+	b.reservations[cmd] = r
 	b.mu.Unlock()
-	other.Release()
+	replaced.Release()
 }
 
 // reservation returns the reservation of cmd, or nil.
 func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
-	if !b.used.Load() {
+	if !b.hasReservations.Load() {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.held[cmd]
+	return b.reservations[cmd]
 }
 
-// Record records the result of cmd, if that is in this node's memory. Later reservations expect a similar one.
+// Record records the size and duration of cmd's result, so that later reservations expect a similar result. It ignores
+// streams and leased results, for which v does not hold the data.
 func (b *Budget) Record(cmd *wire.Command, v codec.Value, elapsed time.Duration) {
 	if !b.streams(cmd) && wire.LeaseOf(v) == nil {
 		quota, _ := b.quota()
@@ -210,43 +245,44 @@ func (b *Budget) Record(cmd *wire.Command, v codec.Value, elapsed time.Duration)
 	}
 }
 
-// ChargeResponse replaces the reservations with a charge for a response, which lasts until ReleaseResponse. Its
-// results have size bytes, of which a graph has already charged some. It returns the whole charge.
+// ChargeResponse replaces the reservations with a charge for the response, which lasts until ReleaseResponse. size is
+// the size of the results in bytes, and charged is the part that a graph has already charged. A small response adds
+// nothing to that part. ChargeResponse returns the whole charge.
 func (b *Budget) ChargeResponse(size, charged int64) int64 {
 	j := b.job
-	b.response = charged
+	b.responseBytes = charged
 	if j.Admission.IsLargeResult(size) {
-		b.response = size + int64(j.Request.Size) // a large response keeps the request's message alive
-		j.Admission.AddBytes(j.Origin.Quota, b.response-charged)
-		b.unread = b.reader() != nil
+		b.responseBytes = size + int64(j.Request.Size) // a large response keeps the request's message alive
+		j.Admission.AddBytes(j.Origin.Quota, b.responseBytes-charged)
+		b.responseUnread = b.readerQuota() != nil
 	}
-	if b.unread {
-		j.Admission.AddUnread(b.reader(), b.response)
+	if b.responseUnread {
+		j.Admission.AddUnread(b.readerQuota(), b.responseBytes)
 	}
 	b.Close()
-	return b.response
+	return b.responseBytes
 }
 
 // ReleaseResponse undoes ChargeResponse.
 func (b *Budget) ReleaseResponse() {
 	j := b.job
-	if b.response > 0 {
-		j.Admission.AddBytes(j.Origin.Quota, -b.response)
+	if b.responseBytes > 0 {
+		j.Admission.AddBytes(j.Origin.Quota, -b.responseBytes)
 	}
-	if b.unread {
-		j.Admission.AddUnread(b.reader(), -b.response)
+	if b.responseUnread {
+		j.Admission.AddUnread(b.readerQuota(), -b.responseBytes)
 	}
 }
 
-// Close releases all reservations. A canceled attempt may make one even after the response.
+// Close releases all reservations. A canceled attempt may make a reservation even after the response.
 func (b *Budget) Close() {
-	if !b.used.Load() {
+	if !b.hasReservations.Load() {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, r := range b.held {
+	for _, r := range b.reservations {
 		r.Release()
 	}
-	clear(b.held)
+	clear(b.reservations)
 }

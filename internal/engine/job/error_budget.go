@@ -8,17 +8,22 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// An ErrorBudget limits the total size of the errors that a request reports beside its results. A wide request can have
-// so many that they would not fit a message, and one large error can recur in every command. The zero value is ready
-// for concurrent use.
+// An ErrorBudget limits the total size of the errors that a request reports in addition to its results, such as the
+// errors of optional commands. A wide request can have too many errors to fit a message, and one large error can recur
+// in every command.
+//
+// Errors are reported in full until their total exceeds [Env.ReportLimit]. The budget is then spent: Abridge shortens
+// further errors, and Fit drops their text altogether. The zero value is ready for concurrent use.
 type ErrorBudget struct{ used atomic.Int64 }
 
 const (
 	// errorOverhead approximates the size in bytes of an error without its message and details.
 	errorOverhead = 256
 
-	// What an abridged error keeps.
-	abridgedText    = 1 << 10 // bytes of its message, and of each detail
+	// abridgedText is the maximum size in bytes of an abridged error's message, and of each of its details.
+	abridgedText = 1 << 10
+
+	// abridgedDetails is the maximum number of details of an abridged error. An error with more loses them all.
 	abridgedDetails = 8
 )
 
@@ -30,7 +35,8 @@ func (b *ErrorBudget) Used() int64 { return b.used.Load() }
 
 func (b *ErrorBudget) spent(env *Env) bool { return b.Used() > env.ReportLimit() }
 
-// Fit returns what to put in a response in place of err. Once the budget is spent, that has no message or details.
+// Fit returns the error to put in a response in place of err. It is like Abridge until the budget is spent. After that,
+// only the code and the execution status of err remain.
 func (b *ErrorBudget) Fit(env *Env, err *rpcerr.Error) *rpcerr.Error {
 	if b.spent(env) {
 		b.used.Add(errorOverhead)
@@ -39,7 +45,8 @@ func (b *ErrorBudget) Fit(env *Env, err *rpcerr.Error) *rpcerr.Error {
 	return b.Abridge(env, err)
 }
 
-// Abridge returns err, or a short form if the budget is spent or err could crowd the results out of a message.
+// Abridge returns err, and charges it to the budget. It returns a short form instead if the budget is spent, or if err
+// would take more than half of a message and so could crowd out the results.
 func (b *ErrorBudget) Abridge(env *Env, err *rpcerr.Error) *rpcerr.Error {
 	if b.spent(env) {
 		return abridged(err)
@@ -49,7 +56,9 @@ func (b *ErrorBudget) Abridge(env *Env, err *rpcerr.Error) *rpcerr.Error {
 		err = abridged(err)
 		size = sizeOf(err)
 	}
-	if before := b.used.Add(size) - size; before > env.ReportLimit() { // other errors have spent it meanwhile
+	usedBefore := b.used.Add(size) - size
+	if usedBefore > env.ReportLimit() {
+		// Concurrent errors have spent the budget since the check above.
 		b.used.Add(-size)
 		return abridged(err)
 	}
@@ -60,7 +69,8 @@ func sizeOf(err *rpcerr.Error) int64 {
 	return int64(len(err.Message)+wire.DetailsSize(err.Details)) + errorOverhead
 }
 
-// abridged returns err with the start of its message, and only such details as are small without measuring them.
+// abridged returns a copy of err with the start of its message, and without its cause. Only booleans, numbers and short
+// strings remain as details, because other values would have to be measured.
 func abridged(err *rpcerr.Error) *rpcerr.Error {
 	short := *err
 	short.Message = rpcerr.Shorten(err.Message, abridgedText)

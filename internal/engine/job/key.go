@@ -10,8 +10,8 @@ type hashedKey struct {
 	hash uint64
 }
 
-// HashKey is [route.HashKey] for the key of one of the request's commands. A key for the whole request belongs to every
-// command, and a command's to each of its elements, so the hash of the latest long one is kept.
+// HashKey is [route.HashKey] for the routing key of one of the request's commands. It caches the hash of the latest
+// long key, because keys repeat: a request's key applies to every command, and a fan-out's key to every element.
 func (j *Job) HashKey(key string) uint64 {
 	if len(key) <= maxRehashedKey {
 		return route.HashKey(key)

@@ -8,7 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// WithOptionalTimeout applies an optional command's timeout, if any, to ctx. The function is nil if there is none.
+// WithOptionalTimeout applies an optional command's timeout, if any, to ctx. The cancel function is nil if the command
+// has no such timeout.
 func WithOptionalTimeout(ctx context.Context, cmd *wire.Command) (context.Context, context.CancelFunc) {
 	optional := cmd.Optional()
 	if optional == nil || optional.After() == 0 {
@@ -22,5 +23,6 @@ func WithOptionalTimeout(ctx context.Context, cmd *wire.Command) (context.Contex
 // MayFallBack reports whether a request with the context ctx can continue after an optional command has failed.
 func MayFallBack(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
-	return ctx.Err() == nil && (!ok || time.Now().Before(deadline)) // another node may report the timeout before the timer here has fired
+	// ctx.Err is not enough: another node may report the request's timeout before the timer here has fired.
+	return ctx.Err() == nil && (!ok || time.Now().Before(deadline))
 }

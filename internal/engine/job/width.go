@@ -5,16 +5,18 @@ import "sync"
 // wideRequest is the number of commands of one function above which they count as a fan-out.
 const wideRequest = 8
 
-// widths counts a request's commands by function, once that is needed.
+// widths counts a request's commands by function. The counts are computed on first use.
 type widths struct {
 	once       sync.Once
 	byFunction map[string]int
 }
 
-// IsWide reports whether the request has so many commands of a function that they amount to a fan-out.
+// IsWide reports whether the request has so many commands of a function that they amount to a fan-out. Such commands
+// wait in [FanOutQueues] when the function is busy.
 func (j *Job) IsWide(function string) bool {
 	commands := j.Request.Commands
-	if len(commands)-j.Plan.Levels < wideRequest { // too few can run at once
+	// Each level of the graph has at least one command. With few commands beyond that, few can run at once.
+	if len(commands)-j.Plan.Levels < wideRequest {
 		return false
 	}
 	w := &j.widths
