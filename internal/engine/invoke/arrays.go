@@ -11,10 +11,12 @@ var _ gofunc.BudgetedCaller = (*typedCall)(nil)
 // ArrayBudget implements gofunc.BudgetedCaller.
 func (c *typedCall) ArrayBudget() gofunc.ArrayBudget { return arrayBudget{c.runner.env} }
 
-// arrayBudget charges the arrays that functions decode to the node.
+// An arrayBudget charges the arrays in a function's arguments to the node's limit on bytes in flight. The request has
+// been charged only its encoded size, but an array that is decoded into a parameter of type any takes many times more.
 type arrayBudget struct{ env *job.Env }
 
-// ReserveArrays implements gofunc.ArrayBudget.
+// ReserveArrays implements gofunc.ArrayBudget. held is the number of bytes that the call has already reserved. A call
+// that exceeds the node's limit by itself can never succeed, so it gets a different error than a call on a busy node.
 func (b arrayBudget) ReserveArrays(size, held int64) error {
 	if limit := b.env.Node.Config.MaxInFlightBytes; size > limit-held {
 		return rpcerr.LimitError("array_bytes", limit, rpcerr.ExecutedNo,

@@ -11,18 +11,23 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// checkCodec rejects a call in the binary protobuf codec if this node lacks it. Decoding the arguments would not always
-// tell: the function would fail at the first item of an input stream, or return a message without protobuf's rules.
+// checkCodec rejects a call that asks for the binary protobuf codec if this node lacks the codec. Built-in functions
+// are exempt.
+//
+// Decoding the arguments would not always reveal the problem. The function would start, and then fail at the first item
+// of an input stream, or return a message that is not encoded by protobuf's rules.
 func (c *Call) checkCodec() error {
 	j := c.job
-	if j.Request.Accept != cborext.BinaryName || j.Codec.Name() == cborext.BinaryName || c.runner.offers.IsBuiltin(c.cmd.Function) {
+	codecMissing := j.Request.Accept == cborext.BinaryName && j.Codec.Name() != cborext.BinaryName
+	if !codecMissing || c.runner.offers.IsBuiltin(c.cmd.Function) {
 		return nil
 	}
 	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(cborext.BinaryName))
 }
 
-// convertForWorker replaces the arguments in the binary protobuf codec, which no worker has, with CBOR, and packed ones
-// with JSON.
+// convertForWorker converts the arguments of inv to codecs that workers support. Binary protobuf becomes CBOR, and
+// packed JSON, which embeds binary blocks, becomes plain JSON. The slice and the map are shared with the original call,
+// so they are cloned before the first change.
 func convertForWorker(inv *hook.Invocation) error {
 	inv.Args = wire.UnpackAll(inv.Args)
 	if slices.ContainsFunc(inv.Args, wire.IsForGoOnly) {
@@ -33,7 +38,8 @@ func convertForWorker(inv *hook.Invocation) error {
 		if !wire.IsForGoOnly(v) {
 			continue
 		}
-		if inv.Args[i], err = v.In(codec.CBOR{}); err != nil {
+		inv.Args[i], err = v.In(codec.CBOR{})
+		if err != nil {
 			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert args[%d] for a worker: %v", i, err)
 		}
 	}
@@ -46,7 +52,8 @@ func convertForWorker(inv *hook.Invocation) error {
 			inv.Kwargs = maps.Clone(inv.Kwargs)
 			cloned = true
 		}
-		if inv.Kwargs[key], err = v.In(codec.CBOR{}); err != nil {
+		inv.Kwargs[key], err = v.In(codec.CBOR{})
+		if err != nil {
 			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert keyword %q for a worker: %v", key, err)
 		}
 	}

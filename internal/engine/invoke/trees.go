@@ -14,7 +14,8 @@ const (
 	// callBytes approximates the memory of a call that waits for nested calls, which is mostly goroutine stacks.
 	callBytes = 32 << 10
 
-	// minTreeLimit leaves room for the deepest recursion, whatever the memory limit.
+	// minTreeLimit is the lowest limit on a tree's size. It allows the deepest legal recursion, whatever the memory
+	// limit.
 	minTreeLimit = 4096
 
 	// smallTree is the size below which a tree is ordinary load, and only admission control applies.
@@ -25,30 +26,41 @@ const (
 	stopLinger = time.Second
 )
 
-// callTrees bounds the trees of nested calls on one node. A cycle that branches fills the memory long before it is deep,
-// or else visits exponentially many calls. So a tree that reaches a limit is stopped: all its further requests fail,
-// except those of the outermost call, and it unwinds in linear time.
+// callTrees limits the trees of nested calls on one node. A tree consists of all calls below one outermost call.
 //
-// Only the inner calls of a tree count: those that are nested and have made a request themselves. Most functions that
-// call others have none, and never take the lock. The zero value is ready for concurrent use.
+// A depth limit alone is not enough. A cycle that branches fills the memory long before it is deep, or else makes
+// exponentially many calls. So a tree that reaches a limit is stopped: all its further requests fail, except for the
+// requests of the outermost call, and the tree unwinds in linear time.
+//
+// Only inner calls count, which are nested calls that have made a request themselves. Most trees have no inner calls,
+// and never take the lock. The zero value is ready for concurrent use.
 type callTrees struct {
-	stopped atomic.Int32 // trees with a failure
+	// stopped counts the stopped trees. While it is 0, the failure method needs no lock.
+	stopped atomic.Int32
 
-	mu    sync.Mutex
-	trees map[uint32]*callTree // by wire.Nesting.Tree
-	size  int64                // of all trees
+	mu sync.Mutex
+	// trees is keyed by wire.Nesting.Tree.
+	trees map[uint32]*callTree
+	// size is the total size of all trees.
+	size int64
 }
 
 // A callTree is the part of a tree that runs on this node.
 type callTree struct {
-	size     int64         // the sum of Scope.weight
-	failure  *rpcerr.Error // nil unless the tree is stopped
-	expiring bool          // a timer will call expire
+	// size is the number of the tree's requests on this node: the sum of Scope.weight over its inner calls.
+	size int64
+	// failure is the error that stopped the tree, or nil.
+	failure *rpcerr.Error
+	// expiring reports whether a timer will call expire.
+	expiring bool
 }
 
-// add counts an inner call whose requests have the nesting n, and stops its tree if that is too large.
+// add counts an inner call whose requests have the nesting n. It stops the call's tree in two cases:
+//
+//   - The tree alone exceeds half of the node's memory limit, which is also the share of one client.
+//   - All trees together exceed the limit, and this tree is neither small nor below the average size.
 func (t *callTrees) add(n *wire.Nesting, weight int64, cfg *config.Config) {
-	treeLimit := max(cfg.MaxInFlightBytes/callBytes/2, minTreeLimit) // like a client, it may take half
+	treeLimit := max(cfg.MaxInFlightBytes/callBytes/2, minTreeLimit)
 	nodeLimit := 2 * treeLimit
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -62,27 +74,37 @@ func (t *callTrees) add(n *wire.Nesting, weight int64, cfg *config.Config) {
 	}
 	tree.size += weight
 	t.size += weight
+	if tree.failure != nil {
+		return
+	}
 	switch {
-	case tree.failure != nil:
 	case tree.size > treeLimit:
 		t.stopLocked(n.Tree, rpcerr.LimitError(rpcerr.LimitNestedCalls, treeLimit, rpcerr.ExecutedNo,
 			"nested calls of %s exceed the limit of %d that may wait on one node; check for a cycle, or raise Config.MaxInFlightBytes",
 			n.Functions(), treeLimit))
-	case t.size > nodeLimit && tree.size >= max(smallTree, t.size/int64(len(t.trees))):
+	case t.size > nodeLimit && t.isLarge(tree):
 		t.stopLocked(n.Tree, rpcerr.InFlightError("in_flight_bytes", cfg.MaxInFlightBytes,
 			"bytes held by this node, in nested calls of "+n.Functions()+" and others"))
 	}
 }
 
-// remove undoes add.
+// isLarge reports whether tree is large enough to be stopped when the node is full. The caller holds mu.
+func (t *callTrees) isLarge(tree *callTree) bool {
+	average := t.size / int64(len(t.trees))
+	return tree.size >= max(smallTree, average)
+}
+
+// remove undoes add. A tree without calls is forgotten at once, or after stopLinger if it was stopped.
 func (t *callTrees) remove(id uint32, weight int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	tree := t.trees[id]
 	tree.size -= weight
 	t.size -= weight
+	if tree.size > 0 {
+		return
+	}
 	switch {
-	case tree.size > 0:
 	case tree.failure == nil:
 		delete(t.trees, id)
 	case !tree.expiring:
@@ -104,7 +126,8 @@ func (t *callTrees) expire(id uint32) {
 	t.stopped.Add(-1)
 }
 
-// stop makes the further requests of a tree fail, if it has calls on this node. The first failure stays.
+// stop makes the further requests of a tree fail, if it has calls on this node. A tree that is already stopped keeps
+// its first failure.
 func (t *callTrees) stop(id uint32, failure *rpcerr.Error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
