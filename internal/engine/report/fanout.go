@@ -8,19 +8,24 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// An Expansion is the outcome of looking for the elements of a fan-out.
+// An Expansion is the outcome of expanding a fan-out into its elements, which are the individual calls.
 type Expansion struct {
-	Missing []wire.LeftOut // shards and patterns that have no element
-	Err     *rpcerr.Error
+	// Missing lists the shards and patterns for which no call can be made.
+	Missing []wire.LeftOut
+	// Err is the error of a fan-out that could not be expanded at all.
+	Err *rpcerr.Error
 
-	Partial      bool // the request continues despite Err
-	MissingInput bool // Err is the consequence of another failure
+	// Partial reports whether the request continues despite Err.
+	Partial bool
+	// MissingInput reports whether Err is only the consequence of another failure.
+	MissingInput bool
 }
 
 // Expanded records the shards that a fan-out cannot call, or why it could not be expanded.
 func (c *Command) Expanded(ctx context.Context, x Expansion) {
 	switch {
 	case x.MissingInput || c.request.job.Canceled(ctx):
+		// Neither the consequence of another failure nor a cancellation counts as an error.
 	case x.Err == nil:
 		for _, missing := range x.Missing {
 			c.shardMissing(ctx, missing.Error, missing.Loc, true)
@@ -28,11 +33,14 @@ func (c *Command) Expanded(ctx context.Context, x Expansion) {
 	default:
 		c.expansionFailed(ctx, x.Err, x.Partial)
 	}
+	// A fan-out that failed here has no elements to send events, so it sends its own.
 	if x.Err != nil && c.span != nil {
 		c.finish(ctx, codec.Value{}, x.Err)
 	}
 }
 
+// expansionFailed counts one error for a fan-out that could not be expanded. If err lists missing shards, the error is
+// attributed to the first.
 func (c *Command) expansionFailed(ctx context.Context, err *rpcerr.Error, partial bool) {
 	loc := ""
 	if lost, _ := err.Details[rpcerr.DetailMissingShards].([]string); len(lost) > 0 {
@@ -40,12 +48,13 @@ func (c *Command) expansionFailed(ctx context.Context, err *rpcerr.Error, partia
 	}
 	c.shardMissing(ctx, err, loc, partial)
 	if !partial {
-		c.request.explained.Store(true)
+		c.request.causeCounted.Store(true)
 	}
-	c.recordFailed(ctx, err.Code, 0)
+	c.addToRequestRecord(ctx, err.Code, 0)
 }
 
-// shardMissing records that a fan-out could not call loc, which is a shard, a pattern or empty.
+// shardMissing records that a fan-out could not call the shard loc. If loc is a pattern or empty, the failure names no
+// shard. partial reports whether the request continues.
 func (c *Command) shardMissing(ctx context.Context, err *rpcerr.Error, loc string, partial bool) {
 	if wire.IsPattern(loc) {
 		loc = ""
@@ -55,8 +64,8 @@ func (c *Command) shardMissing(ctx context.Context, err *rpcerr.Error, loc strin
 	c.request.addUnrouted(f, wire.ShardLast(c.command.Locs, loc), loc != "")
 }
 
-// EndFanOut is End for a fan-out, whose elements have sent the events.
+// EndFanOut is like End for a whole fan-out. It sends no events and counts no error, because the elements have done so.
 func (c *Command) EndFanOut(err *rpcerr.Error) {
-	c.stop()
+	c.endSpan()
 	endStep(c.endTrace, err)
 }

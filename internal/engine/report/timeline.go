@@ -9,10 +9,15 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// A caller can ask for a request's results and timings by level. A level is a depth in the call graph: level 0 holds
+// the commands without dependencies, and every other command is on a later level than its inputs. A fan-out over locs
+// takes two levels: first the calls of its shards, and then the command itself, which lists their results.
+
 // A span is the interval in which a command ran.
 type span struct {
-	start, end            time.Time
-	argBytes, resultBytes int // measured only for command events and chains
+	start, end time.Time
+	// argBytes and resultBytes are encoded sizes. Only command events and chains use them.
+	argBytes, resultBytes int
 }
 
 // A shardRun is one call of a fan-out over locs. Levels and summaries list these calls like commands.
@@ -23,14 +28,18 @@ type shardRun struct {
 	result codec.Value
 }
 
-// RecordShard records an element that has ended, with its result or fallback. Calls must not be concurrent.
+// RecordShard adds a finished call of a fan-out over locs to the timeline, with its result or fallback. It must not be
+// called concurrently for the same request.
 func (c *Command) RecordShard(result codec.Value) {
-	r, request := c.request, c.request.job.Request
-	if !c.command.Sharded || !request.ReturnIntermediate && !request.IncludeSummary || c.span == nil {
+	r := c.request
+	request := r.job.Request
+	wantsTimeline := request.ReturnIntermediate || request.IncludeSummary
+	if !c.command.Sharded || !wantsTimeline || c.span == nil {
 		return
 	}
 	run := shardRun{span: *c.span, level: r.job.Plan.Steps[c.index].Level - 1, name: c.command.Name}
-	if request.ReturnIntermediate { // no result of such a request is leased
+	// A request that returns intermediate results uses no leases, so result is the value itself.
+	if request.ReturnIntermediate {
 		run.result = result
 	}
 	r.shards = append(r.shards, run)
@@ -75,8 +84,10 @@ func (r *Request) levelSpans() []span {
 			l.end = s.end
 		}
 	}
+	// A level is empty if its fan-out had no shards. Give it a span of zero length at the start of the next level.
 	for i := len(levels) - 2; i >= 0; i-- {
-		if next := levels[i+1].start; levels[i].start.IsZero() { // its fan-out had no shards
+		if levels[i].start.IsZero() {
+			next := levels[i+1].start
 			levels[i] = span{start: next, end: next}
 		}
 	}
@@ -146,13 +157,15 @@ func (r *Request) overlapping() int {
 	}
 	slices.SortFunc(spans, func(a, b span) int { return a.start.Compare(b.start) })
 	count := 0
-	var latest time.Time // latest end of the preceding spans
+	var latestEnd time.Time
 	for i, s := range spans {
-		if s.start.Before(latest) || i+1 < len(spans) && spans[i+1].start.Before(s.end) {
+		overlapsEarlier := s.start.Before(latestEnd)
+		overlapsNext := i+1 < len(spans) && spans[i+1].start.Before(s.end)
+		if overlapsEarlier || overlapsNext {
 			count++
 		}
-		if s.end.After(latest) {
-			latest = s.end
+		if s.end.After(latestEnd) {
+			latestEnd = s.end
 		}
 	}
 	return count
