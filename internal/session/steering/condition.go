@@ -6,16 +6,24 @@ import (
 	"strings"
 )
 
-// A condition describes the nodes that a client may move to. Clients carry it from node to node, and a forged one affects
-// only its own connection.
+// A condition describes the nodes that a client may move to. The client's current node encodes it, the client
+// presents it in its handshake with a candidate node, and the candidate tests itself in [Client.Admit]. A condition
+// needs no signature, because a forged condition affects only the forger's own connection.
 type condition struct {
-	Cluster   string   `json:"cluster,omitempty"`
-	Not       string   `json:"not,omitempty"`        // the ID of the client's current node
-	At        []string `json:"at,omitempty"`         // the locs of the following
-	Function  string   `json:"function,omitempty"`   // that it must be able to run; then nothing below counts
-	Locs      []string `json:"locs,omitempty"`       // required resources
-	Nodes     int      `json:"nodes,omitempty"`      // the least that it must see alive, so that it is not cut off
-	FewerThan int      `json:"fewer_than,omitempty"` // clients; 0 allows any number
+	// Cluster is the ID of the cluster that the candidate must belong to.
+	Cluster string `json:"cluster,omitempty"`
+	// Not is the ID of the client's current node, which is no candidate.
+	Not string `json:"not,omitempty"`
+	// At is the locs (labels) at which Function must run.
+	At []string `json:"at,omitempty"`
+	// Function is a function that the candidate must be able to run. If it is set, Locs and Nodes are ignored.
+	Function string `json:"function,omitempty"`
+	// Locs is the resources that the candidate itself must have.
+	Locs []string `json:"locs,omitempty"`
+	// Nodes is the least number of nodes that the candidate must see alive, which rules out one that is cut off.
+	Nodes int `json:"nodes,omitempty"`
+	// FewerThan requires the candidate to have fewer clients than this number. Zero allows any number.
+	FewerThan int `json:"fewer_than,omitempty"`
 }
 
 // maxLocBytes limits the locs of a condition, so that a handshake fits the header limits of proxies.
@@ -34,7 +42,8 @@ func encodeHome(locs []string) string {
 	return condition{Locs: locs}.encode()
 }
 
-// decodeCondition returns the zero condition, which no node meets, if text is malformed.
+// decodeCondition reverses encode. For malformed text it returns the zero condition, which no node meets because it
+// names no cluster.
 func decodeCondition(text string) (c condition) {
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil || json.Unmarshal(data, &c) != nil {
@@ -43,6 +52,7 @@ func decodeCondition(text string) (c condition) {
 	return c
 }
 
+// fitsCondition reports whether locs are short enough to be part of a condition.
 func fitsCondition(locs []string) bool {
 	size := 0
 	for _, loc := range locs {
@@ -51,7 +61,8 @@ func fitsCondition(locs []string) bool {
 	return size <= maxLocBytes
 }
 
-// cloneAll copies strings that refer to the memory of a request.
+// cloneAll returns a deep copy of list. Strings from a request must be copied to be kept, because its memory is
+// reused.
 func cloneAll(list []string) (cloned []string) {
 	for _, s := range list {
 		cloned = append(cloned, strings.Clone(s))

@@ -6,18 +6,23 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// A client that does not follow moves can only be dismissed. It then drops its connection before it has another, and may find
-// none but this node. So if it has connected while the node was in trouble, it stays for minStay. If it may be a dismissed
-// one that has come back, it stays for returnStay.
+// A client that does not follow moves can only be dismissed, which makes it drop its connection before it has
+// another. The client may then find no node but this one. To keep it from reconnecting in a tight loop, a new
+// connection can get a grace period, during which it is not dismissed.
 const (
-	minStay    = 10 * time.Second
+	// minStay is the grace period of a client that connects while the node is already cut off or stalling.
+	minStay = 10 * time.Second
+	// returnStay is the grace period of a client that connects within minStay of any dismissal. It may be the dismissed
+	// client, which has found no other node.
 	returnStay = 5 * time.Minute
 )
 
-// stayOf returns the time for which a new client that does not follow moves is not dismissed.
-func (d *Director) stayOf() time.Duration {
-	switch last := d.dismissedAt.Load(); {
-	case last != 0 && time.Duration(d.node.Clock()-last) < minStay:
+// gracePeriod returns the time for which a client that connects now is not dismissed.
+func (d *Director) gracePeriod() time.Duration {
+	last := d.dismissedAt.Load()
+	mayBeReturning := last != 0 && time.Duration(d.node.Clock()-last) < minStay
+	switch {
+	case mayBeReturning:
 		return returnStay
 	case d.cluster.Condition().CutOff, d.cluster.Condition().Stalling:
 		return minStay
@@ -25,7 +30,8 @@ func (d *Director) stayOf() time.Duration {
 	return 0
 }
 
-// dismiss makes such a client leave, unless it must stay. It returns reason if it did, and otherwise nil.
+// dismiss makes the client leave, and returns reason. During the client's grace period, it does nothing and returns
+// nil.
 func (c *Client) dismiss(reason *rpcerr.Error) *rpcerr.Error {
 	if time.Now().Before(c.stayUntil) {
 		return nil

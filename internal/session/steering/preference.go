@@ -4,11 +4,16 @@ import (
 	"slices"
 )
 
-// A preference finds the locs that most of a client's requests prefer, by the majority vote of Boyer and Moore.
+// A preference finds the locs (labels) that most of a client's requests prefer, so that the client can move to a
+// node that has them. It uses the majority vote of Boyer and Moore, which needs constant memory: a request for the
+// candidate raises the lead, any other request lowers it, and a candidate without a lead is replaced.
 type preference struct {
+	// candidate is the only list of locs that can have a majority.
 	candidate []string
-	lead      int64 // of the candidate over all others
-	requests  int64 // since the first one that preferred anything
+	// lead is the votes for the candidate minus the votes against it, since it became the candidate.
+	lead int64
+	// requests counts all requests since the first one that preferred any locs.
+	requests int64
 }
 
 // add counts a request. It does not retain locs.
@@ -25,8 +30,9 @@ func (p *preference) add(locs []string) {
 	}
 }
 
-// locs returns what more than three quarters of the requests prefer, or nil. A client with mixed preferences would keep
-// moving if a narrower majority counted.
+// locs returns the candidate if its lead is at least 2 and exceeds half of the requests, and otherwise nil. With
+// two competing preferences, that takes more than three quarters of the requests. A client with mixed preferences
+// would keep moving if a narrower majority counted.
 func (p *preference) locs() []string {
 	if p.lead < 2 || p.lead <= p.requests/2 {
 		return nil
