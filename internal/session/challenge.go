@@ -2,8 +2,8 @@ package session
 
 import "net/http"
 
-// Challenge adds the header that a response to r needs if its status is 401. As in RFC 6750, it names an
-// error only if r had a token, so that a client can tell whether to renew one or to obtain one.
+// Challenge adds the WWW-Authenticate header to the response to r if status is 401. As in RFC 6750, the header
+// names an error only if r had a token, so that a client can tell an invalid token from a missing one.
 func Challenge(w http.ResponseWriter, r *http.Request, status int) {
 	if status != http.StatusUnauthorized {
 		return

@@ -7,7 +7,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// serveFetch responds to a FETCH for this node, or relays it to the holder.
+// A large intermediate result stays on the node that computed it, the holder, under a lease. Other nodes send a
+// FETCH to read the result or, if Fetch.Update is set, to update leases. Fetch.Node names the holder. Any other
+// node that receives the FETCH relays it.
+
+// serveFetch executes a FETCH and sends the response. An internal error is reported as Unavailable and not
+// executed.
 func (r *pendingRequest) serveFetch(f *wire.Fetch) {
 	results, err := r.fetch(f)
 	if err == nil {
@@ -21,12 +26,14 @@ func (r *pendingRequest) serveFetch(f *wire.Fetch) {
 	r.fail(e, r.releaseSlot)
 }
 
-// fetch returns the results of the response to a FETCH.
+// fetch executes or relays a FETCH. It returns the leased value as the only result. There are no results for a
+// lease update, or if the holder does not have the value.
 func (r *pendingRequest) fetch(f *wire.Fetch) ([]wire.Result, error) {
 	m := r.session.manager
 	from := r.session.peer.RemoteHello().Node
-	switch local := f.Node == m.node.ID; {
-	case from == "":
+	local := f.Node == m.node.ID
+	switch {
+	case from == "": // the peer is a client
 		return nil, rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "only nodes may fetch leased results")
 	case !local && r.hops > cluster.MaxRelays:
 		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo,

@@ -17,11 +17,14 @@ import (
 // An HTTPCaller is the authenticated sender of an HTTP request. It holds no resources, and is safe for concurrent use.
 type HTTPCaller struct {
 	manager   *Manager
-	principal atomic.Pointer[principal] // the latest that was valid; never nil
+	principal atomic.Pointer[principal] // the result of the latest successful check; never nil
 }
 
-// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a
-// rejection and its HTTP status.
+// Authenticate checks the origin, credentials and host of an HTTP request. It returns the caller, or a rejection
+// and its HTTP status.
+//
+// The Host header is checked only on a node without an authenticator. There, a foreign web page could otherwise
+// call the node by pointing its own domain at the node's address (DNS rebinding).
 func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
 	if !m.node.Configured() {
 		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
@@ -33,13 +36,16 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	switch {
 	case rejection != nil:
 		return nil, authStatus(rejection), rejection
-	case p == nil && rule == IfVerified && r.TLS != nil && len(r.TLS.VerifiedChains) > 0:
-		status, rejection = http.StatusUnauthorized, rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
+	case p == nil && rule == IfVerified && hasVerifiedCertificate(r.TLS):
+		status = http.StatusUnauthorized
+		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
 			"authentication required: the client certificate identifies no known caller, and there is no token")
 	case p == nil:
-		status, rejection = http.StatusUnauthorized, missingTokenError(r)
+		status = http.StatusUnauthorized
+		rejection = missingTokenError(r)
 	case m.node.Options.Authenticate == nil && !m.allowsHost(r.Host):
-		status, rejection = http.StatusMisdirectedRequest, unknownHostError(r.Host)
+		status = http.StatusMisdirectedRequest
+		rejection = unknownHostError(r.Host)
 	default:
 		caller = &HTTPCaller{manager: m}
 		caller.principal.Store(p)
@@ -75,8 +81,8 @@ func unknownHostError(host string) *rpcerr.Error {
 // Identity returns the identity from the latest successful check of the caller's credentials.
 func (c *HTTPCaller) Identity() *hook.Identity { return &c.principal.Load().identity }
 
-// Sent reports whether r has the credentials with which the caller was authenticated. It is false on a node
-// without an authenticator, which keeps none.
+// Sent reports whether r came on the same connection, and with the same token and headers, as the request with
+// which the caller was authenticated. It is false on a node without an authenticator, which keeps no credentials.
 func (c *HTTPCaller) Sent(r *http.Request) bool {
 	a, b := c.principal.Load().credentials, credentialsOf(r)
 	if a.Headers == nil {
@@ -116,7 +122,10 @@ func (c *HTTPCaller) CancelOnExpiry(ctx context.Context) (_ context.Context, sto
 	done := make(chan struct{})
 	timer := time.AfterFunc(d, func() { // most requests end sooner, and need no goroutine
 		defer close(done)
-		if c.awaitExpiry(ctx) && sleep(ctx, c.manager.node.Config.DrainTimeout) {
+		if expired := c.awaitExpiry(ctx); !expired {
+			return
+		}
+		if elapsed := sleep(ctx, c.manager.node.Config.DrainTimeout); elapsed {
 			cancel(errExpired.AsCause())
 		}
 	})
@@ -128,16 +137,20 @@ func (c *HTTPCaller) CancelOnExpiry(ctx context.Context) (_ context.Context, sto
 	}
 }
 
-// awaitExpiry renews the caller's credentials until that fails. It reports false if ctx is done first, or if
-// they become valid forever.
+// awaitExpiry renews the caller's credentials whenever a check is due, and returns true when a renewal fails. It
+// returns false if ctx is done first, or if the credentials become valid forever.
 func (c *HTTPCaller) awaitExpiry(ctx context.Context) bool {
 	for {
 		p := c.principal.Load()
-		if d, expires := p.nextCheck(); !expires || !sleep(ctx, d) {
+		d, expires := p.nextCheck()
+		if !expires {
+			return false
+		}
+		if elapsed := sleep(ctx, d); !elapsed {
 			return false
 		}
 		if c.principal.Load() != p {
-			continue // another request of the caller has renewed them
+			continue // another request of the caller has renewed the credentials
 		}
 		renewed := c.manager.renew(ctx, p)
 		if renewed == nil {

@@ -9,6 +9,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// An input stream carries items from the caller to a running function. The caller may send only as much as the node
+// has granted as credit, which a JSON caller receives in "pull" messages. This file routes the incoming items to
+// the receiver of their request. If an item must be discarded, the whole stream fails, so that the function never
+// sees a gap.
+
 // openInput connects a request's input stream to the link.
 func (r *pendingRequest) openInput(input *wire.Input) {
 	s := r.session
@@ -28,8 +33,9 @@ type pullSender struct {
 	window *sendWindow
 }
 
+// pull grants the caller credit for more bytes. It sends nothing once the request's response is being sent.
 func (p pullSender) pull(ctx context.Context, credit int64) {
-	if p.window.lock(ctx) != nil {
+	if err := p.window.lock(ctx); err != nil {
 		return
 	}
 	defer p.window.unlock()
@@ -49,7 +55,7 @@ func (s *session) inputOf(key requestKey) *rpc.InputReceiver {
 	return nil
 }
 
-// handleInput handles an "input" or "input-end" message. Its request may have finished.
+// handleInput handles an "input" or "input-end" message. A message for a finished request is ignored.
 func (s *session) handleInput(kind link.Kind, head wire.Envelope, data []byte) {
 	key := requestKey{u: head.U}
 	if err := checkRequestID(head.U); err != nil {
@@ -72,10 +78,12 @@ func (s *session) handleInput(kind link.Kind, head wire.Envelope, data []byte) {
 	input.End(end.Items)
 }
 
-// failInput fails the input stream that a discarded JSON message belongs to, and reports whether the message names
-// one. The request then gets its response in the usual way, so the message must not be rejected too.
+// failInput fails the input stream that a discarded JSON message belongs to. It reports whether h is an input
+// message with a request ID. If so, the caller must not also reject the message, because the request sends its own
+// response.
 func (s *session) failInput(h wire.Envelope, e *rpcerr.Error) bool {
-	if h.Role != wire.RoleInput && h.Role != wire.RoleInputEnd || h.U == "" {
+	isInputMessage := h.Role == wire.RoleInput || h.Role == wire.RoleInputEnd
+	if !isInputMessage || h.U == "" {
 		return false
 	}
 	if input := s.inputOf(requestKey{u: h.U}); input != nil {

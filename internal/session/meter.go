@@ -6,8 +6,17 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// BeginUpload implements [link.Meter]. It exempts what belongs to calls already admitted: responses
-// from nodes, and the messages of a worker that is running a call.
+// This file charges the memory in a link's buffers to the node's admission controller, so that the total over all
+// links is limited. An upload is a large message that is still arriving. A quota is one client's share of the
+// limits.
+
+// BeginUpload implements [link.Meter]. It decides which limits apply to the upload that starts with head:
+//
+//   - Messages that belong to calls already admitted are exempt, and the result is nil. These are all messages of a
+//     worker that is running a call, and a node's frames other than requests.
+//   - A node's requests count only against the node-wide limit, because a node relays for many clients.
+//   - All unauthenticated peers share one quota.
+//   - Any other peer has its own quota.
 func (s *session) BeginUpload(head []byte) link.Upload {
 	quota := s.quota
 	switch w := s.worker.Load(); {
@@ -24,21 +33,24 @@ func (s *session) BeginUpload(head []byte) link.Upload {
 	return s.manager.admission.NewUpload(quota)
 }
 
-// Rejected implements [link.Meter].
+// Rejected implements [link.Meter]. It reports the error of an upload that exceeded a limit and was discarded.
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	s.protocol.discard(kind, head, rpcerr.From(cause))
 }
 
-// Queued implements [link.Meter]. What is queued for a client also counts as unread.
+// Queued implements [link.Meter]. It records that the link's write queue has grown or shrunk by delta bytes. Queued
+// bytes always count as buffered. For a client, they also count as results that the client has yet to read.
 func (s *session) Queued(delta int64) {
 	controller := s.manager.admission
 	controller.AddBuffered(s.quota, delta)
 	if delta > 0 && s.peerIsNode() {
 		return
 	}
-	if delta = max(delta, -s.unreadQueued); delta != 0 {
-		s.unreadQueued += delta
-		controller.AddUnread(s.quota, delta)
+	// Subtract no more than was added. A node's bytes count as unread only until its handshake shows that it is a node.
+	unreadDelta := max(delta, -s.unreadQueued)
+	if unreadDelta != 0 {
+		s.unreadQueued += unreadDelta
+		controller.AddUnread(s.quota, unreadDelta)
 	}
 }
 

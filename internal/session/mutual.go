@@ -17,8 +17,12 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// A node requires of a node that it dials the credentials which that one would need to dial it: the token in its HELLO,
-// and its server certificate in place of a client certificate. The link then expires like an incoming one.
+// This file authenticates the nodes that this node dials. A link between nodes carries calls in both directions, so
+// when A dials B, A requires the credentials that B would need to dial A. B's token comes in its HELLO, and B's
+// server certificate takes the place of a client certificate. The link then expires like an incoming link.
+//
+// A node is protected if joining it takes credentials. Hello.Protected is B's report that it has required
+// credentials of A.
 
 // anonymousToken stands for the token of a dialed node that has none. An operator who adds authentication to a running
 // cluster accepts it until all nodes have restarted.
@@ -36,12 +40,23 @@ func (m *Manager) isProtected() bool {
 	return m.node.Options.AuthenticatesCallers() || m.node.Options.HasToken()
 }
 
-// identifyDialed returns the principal of the dialed node that sent h.
+// identifyDialed returns the principal of the dialed node that sent h, or rejects that node. The node must pass
+// [Manager.identifyNode], except in these cases:
+//
+//   - This node is not protected.
+//   - This node's only protection is its own token, and the peer is protected too. The peer has then accepted that
+//     token, and this node has nothing to revoke.
+//   - The peer runs an older release, which presents no token when it is dialed.
+//   - The authenticator cannot recognize any dialed node; see [session.cannotRecognizeNodes]. This does not excuse a
+//     peer that is unprotected although this node had credentials for it to check.
+//
+// StrictSecurity disables the last two exceptions.
 func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal, *rpcerr.Error) {
-	m, o := s.manager, &s.node.Options
-	// With only a token of its own, this node has nothing to revoke. The peer has shown that it knows that token.
-	onlyToken := o.Authenticate == nil && !o.VerifiesClientCerts()
-	if !m.isProtected() || (onlyToken && h.Protected) {
+	m := s.manager
+	options := &s.node.Options
+	onlyToken := options.Authenticate == nil && !options.VerifiesClientCerts()
+	peerAcceptedOnlyToken := onlyToken && h.Protected
+	if !m.isProtected() || peerAcceptedOnlyToken {
 		return dialedNode, nil
 	}
 	strict := s.node.Config.StrictSecurity
@@ -50,7 +65,7 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 		s.logUnchecked(h, "it runs an older release")
 		return dialedNode, nil
 	}
-	p, err := m.identifyNode(ctx, s.asCaller(h.Auth, s.link.ServerTLS()))
+	p, err := m.identifyNode(ctx, s.credentialsAsCaller(h.Auth, s.link.ServerTLS()))
 	switch {
 	case err == nil:
 		m.recognizesNodes.Store(true)
@@ -59,8 +74,11 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 		return nil, rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot verify the credentials of node %q now", h.Name)
 	case isOlder:
 		err = fmt.Errorf("%w; its release presents no token when it is dialed, so upgrade it", err)
-	case strict: // allows no exception
-	case !onlyToken && (h.Protected || !s.presentsCredentials()) && s.cannotRecognizeNodes(ctx, err):
+	case !strict && !onlyToken:
+		peerIgnoredCredentials := !h.Protected && s.presentsCredentials()
+		if peerIgnoredCredentials || !s.cannotRecognizeNodes(ctx, err) {
+			break // no exception applies
+		}
 		if p := m.unrecognizedNode(); p != nil {
 			s.logUnchecked(h, "this node does not recognize the credentials of nodes that it dials")
 			return p, nil
@@ -74,10 +92,12 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 		"node %q has dialed node %q, but does not accept its credentials for joining", s.node.Name(), h.Name)
 }
 
-// identifyNode returns the principal of a node that connects with c, or why it may not join.
+// identifyNode returns the principal of a node with the credentials c, or the reason why it may not join. The
+// authenticator gets an empty token only if certificates are required. A node that has no token, and is not
+// accepted by its certificate, is tried once more with anonymousToken.
 func (m *Manager) identifyNode(ctx context.Context, c hook.Credentials) (*principal, error) {
 	o := &m.node.Options
-	if o.VerifiesClientCerts() && (c.TLS == nil || len(c.TLS.VerifiedChains) == 0) {
+	if o.VerifiesClientCerts() && !hasVerifiedCertificate(c.TLS) {
 		return nil, errNoCertificate
 	}
 	var p *principal
@@ -101,30 +121,41 @@ func (m *Manager) identifyNode(ctx context.Context, c hook.Credentials) (*princi
 	return p, nil
 }
 
-// presentsCredentials reports whether this node has shown the dialed one anything that it could have checked.
+// presentsCredentials reports whether this node has a token or a certificate that the dialed node could have
+// checked.
 func (s *session) presentsCredentials() bool { return s.node.Options.HasToken() || s.ownTLS() != nil }
 
-// cannotRecognizeNodes reports whether err, the rejection of a dialed node, says nothing about that node. An authenticator
-// may rely on what only an incoming connection has, such as the headers of a proxy, and then rejects this node's own
-// credentials too. A token file always has the node's own token, but need not have the others if they never dial it.
-// One success settles the question.
+// cannotRecognizeNodes reports whether the authenticator would reject legitimate dialed nodes too, so that its
+// error err is no evidence against the peer. There are two such cases:
+//
+//   - This node is configured as Unreachable, and its token file lacks the peer's token. Other nodes never dial this
+//     node, so the file need not list them. The test below would miss this case, because a token file always has the
+//     node's own token.
+//   - The authenticator rejects this node's own credentials, when they are presented like those of a dialed node. It
+//     may rely on something that only an incoming connection has, such as the headers of a proxy.
+//
+// Once any dialed node or this node itself has passed, the result is false for good.
 func (s *session) cannotRecognizeNodes(ctx context.Context, err error) bool {
-	m, node := s.manager, s.node
+	m := s.manager
+	node := s.node
 	if m.recognizesNodes.Load() {
 		return false
 	}
 	if node.Config.Unreachable && errors.Is(err, config.ErrUnknownToken) {
 		return true
 	}
-	_, err = m.identifyNode(ctx, s.asCaller(node.Options.Token(node.Log), s.ownTLS()))
-	if err == nil {
+	_, ownErr := m.identifyNode(ctx, s.credentialsAsCaller(node.Options.Token(node.Log), s.ownTLS()))
+	if ownErr == nil {
 		m.recognizesNodes.Store(true)
+		return false
 	}
-	return err != nil && !errors.Is(err, hook.ErrCannotVerify) && ctx.Err() == nil
+	inconclusive := errors.Is(ownErr, hook.ErrCannotVerify) || ctx.Err() != nil
+	return !inconclusive
 }
 
-// unrecognizedNode returns the principal of a dialed node that the authenticator cannot check, or nil once that has
-// shown that it can.
+// unrecognizedNode returns a provisional principal for a dialed node that the authenticator cannot check. It
+// returns nil once the authenticator has recognized any node, so provisional principals then expire at their next
+// recheck.
 func (m *Manager) unrecognizedNode() *principal {
 	if m.recognizesNodes.Load() {
 		return nil
@@ -139,7 +170,8 @@ func (s *session) logUnchecked(h *wire.Hello, reason string) {
 	}
 }
 
-// ownTLS returns the state that a node which dials this one would see, or nil if this node has no certificate for that.
+// ownTLS returns the TLS state that a peer would see if it dialed this node. It returns nil if this node has no
+// usable certificate, or is mounted in the application's own server.
 func (s *session) ownTLS() *tls.ConnectionState {
 	own := s.node.Options.HandshakeTLS(s.node.Log).Certificates
 	if len(own) == 0 || s.node.Options.Mounted {
@@ -152,8 +184,13 @@ func (s *session) ownTLS() *tls.ConnectionState {
 	return &tls.ConnectionState{HandshakeComplete: true, PeerCertificates: chain}
 }
 
-// asCaller returns the credentials that a node would have as a caller. server is its TLS state as a server, or nil.
-func (s *session) asCaller(token string, server *tls.ConnectionState) hook.Credentials {
+// credentialsAsCaller returns the credentials that a node would have if it dialed this node. server is the TLS state
+// with that node's server certificate, or nil, and is modified.
+//
+// The certificate stays in the credentials only if this node's listener would request and accept it as a client
+// certificate. Its verification as a server certificate does not count, because the CAs for servers may be public
+// ones.
+func (s *session) credentialsAsCaller(token string, server *tls.ConnectionState) hook.Credentials {
 	c := hook.Credentials{Token: token, RemoteAddr: s.link.RemoteAddr(), Headers: &http.Header{}}
 	if token != "" {
 		c.Headers.Set("Authorization", "Bearer "+token)
@@ -162,13 +199,19 @@ func (s *session) asCaller(token string, server *tls.ConnectionState) hook.Crede
 		return c
 	}
 	c.TLS = server
-	chain, listener := server.PeerCertificates, s.node.Options.HandshakeTLS(s.node.Log)
-	server.PeerCertificates, server.VerifiedChains = nil, nil // the CAs for servers may be public ones
+	chain := server.PeerCertificates
+	listener := s.node.Options.HandshakeTLS(s.node.Log)
+	server.PeerCertificates = nil
+	server.VerifiedChains = nil
 	if listener.ClientAuth == tls.NoClientCert || len(chain) == 0 {
 		return c
 	}
 	if listener.ClientAuth >= tls.VerifyClientCertIfGiven {
-		o := x509.VerifyOptions{Roots: listener.ClientCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+		o := x509.VerifyOptions{
+			Roots:         listener.ClientCAs,
+			Intermediates: x509.NewCertPool(),
+			KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		}
 		for _, certificate := range chain[1:] {
 			o.Intermediates.AddCert(certificate)
 		}

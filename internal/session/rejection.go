@@ -10,11 +10,16 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// maxRejectionLogs limits the warnings per host and hour, for authenticators whose root causes vary too.
+// An authenticator's error may contain secrets, and any peer can provoke any number of such errors. So the peer
+// gets only a generic rejection, the node's status gets a cause that is safe to show, and only the log has the full
+// text. Warnings in the log are throttled.
+
+// maxRejectionLogs limits the warnings per host and hour. Throttling by root cause is not enough for an
+// authenticator whose innermost errors differ each time.
 const maxRejectionLogs = 16
 
-// rejectCredentials reports an authenticator's error, and returns the rejection for the peer at addr. Only the log
-// has the error's text.
+// rejectCredentials logs an authenticator's error, notifies observers, and returns the rejection for the peer at
+// addr.
 func (m *Manager) rejectCredentials(ctx context.Context, addr string, err error) *rpcerr.Error {
 	log := m.node.Log.DebugContext
 	if m.isNewRejection(addr, err) {
@@ -30,11 +35,15 @@ func (m *Manager) rejectCredentials(ctx context.Context, addr string, err error)
 	return rejection
 }
 
-// isNewRejection reports whether to warn that an authenticator rejected the peer at addr with err.
+// isNewRejection reports whether to warn that an authenticator rejected the peer at addr with err, and records the
+// warning in the log throttle. Each host gets one warning an hour per root cause, up to maxRejectionLogs.
 func (m *Manager) isNewRejection(addr string, err error) bool {
-	host, throttle := logging.HostOf(addr), &m.node.LogThrottle
-	return throttle.AllowUntrusted("credentials "+host+" "+rootCauses(err)) &&
-		throttle.AllowUntrustedN("credentials of "+host, maxRejectionLogs)
+	host := logging.HostOf(addr)
+	throttle := &m.node.LogThrottle
+	if !throttle.AllowUntrusted("credentials " + host + " " + rootCauses(err)) {
+		return false
+	}
+	return throttle.AllowUntrustedN("credentials of "+host, maxRejectionLogs)
 }
 
 // rootCauses returns the text of the innermost errors of err. It omits the details that their wrappers add, such

@@ -17,18 +17,22 @@ func (k requestKey) String() string {
 	return strconv.FormatUint(k.id, 10)
 }
 
-// requestTable indexes requests by key. The zero value is an empty table.
+// requestTable indexes the pending requests of a link by key. The zero value is an empty table. It is not safe for
+// concurrent use.
+//
+// A Go peer puts a small number, the slot, in the low 32 bits of each request ID. The table uses the slot as an
+// index, which saves hashing. Peers may choose any IDs, so a map holds the requests that do not fit this scheme.
 type requestTable struct {
-	// A Go peer numbers its pending calls in the low half of their IDs, which saves hashing them.
-	bySlot []*pendingRequest
-	byID   map[uint64]*pendingRequest // those whose slot is out of range or taken
-	byU    map[string]*pendingRequest
+	bySlot []*pendingRequest          // binary requests, indexed by slot
+	byID   map[uint64]*pendingRequest // binary requests whose slot is out of range or taken
+	byU    map[string]*pendingRequest // JSON requests
 }
 
-// maxSlots limits the memory that a peer can occupy with a single request.
+// maxSlots limits the length of bySlot, so that one request with a high slot cannot make the table allocate much
+// memory.
 const maxSlots = 512
 
-// slot returns the element of bySlot for id, or nil.
+// slot returns the address of the element of bySlot for id, or nil if bySlot is too short.
 func (t *requestTable) slot(id uint64) **pendingRequest {
 	if i := uint32(id); uint64(i) < uint64(len(t.bySlot)) {
 		return &t.bySlot[i]
@@ -36,6 +40,7 @@ func (t *requestTable) slot(id uint64) **pendingRequest {
 	return nil
 }
 
+// get returns the request with the key k, or nil.
 func (t *requestTable) get(k requestKey) *pendingRequest {
 	if k.u != "" {
 		return t.byU[k.u]
@@ -52,8 +57,10 @@ func (t *requestTable) add(r *pendingRequest) {
 		t.byU = insert(t.byU, r.key.u, r)
 		return
 	}
-	for i := uint32(r.key.id); i < maxSlots && len(t.bySlot) <= int(i); {
-		t.bySlot = append(t.bySlot, nil)
+	if i := uint32(r.key.id); i < maxSlots {
+		for len(t.bySlot) <= int(i) {
+			t.bySlot = append(t.bySlot, nil)
+		}
 	}
 	if s := t.slot(r.key.id); s != nil && *s == nil {
 		*s = r
@@ -70,15 +77,19 @@ func insert[K comparable](m map[K]*pendingRequest, key K, r *pendingRequest) map
 	return m
 }
 
-// remove removes r, if it is in the table. An auth message is not, but a request with the same key may be.
+// remove removes r, but never another request with the same key. This matters for an auth message, which responds
+// through a pendingRequest that was never added, and may share its key with a real request.
 func (t *requestTable) remove(r *pendingRequest) {
-	switch s := t.slot(r.key.id); {
-	case s != nil && *s == r:
+	if s := t.slot(r.key.id); s != nil && *s == r {
 		*s = nil
-	case t.get(r.key) != r:
-	case r.key.u != "":
+		return
+	}
+	if t.get(r.key) != r {
+		return
+	}
+	if r.key.u != "" {
 		delete(t.byU, r.key.u)
-	default:
+	} else {
 		delete(t.byID, r.key.id)
 	}
 }

@@ -8,19 +8,22 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// On a congested link, results wait in the write queue. Sending those whose callers have given up would make later ones
-// expire too. So they are withdrawn, and a short error takes their place: every request gets a response.
+// On a congested link, results wait in the write queue. Sending a result whose caller has given up would delay
+// later results until they expire too. So a queued result is withdrawn when its request is canceled or its deadline
+// passes. A short error takes its place, because every request must get a response.
 
-// minWithdrawnBytes is the size above which a result is worth replacing by an error. A response with a lease is never
-// larger, so none is lost.
+// minWithdrawnBytes is the size above which a result is worth replacing by an error. A response that carries a
+// lease is never larger, so withdrawing cannot lose a lease.
 const minWithdrawnBytes = 1 << 10
 
-// setResponseOptions adds to o how to send a response of size bytes.
+// setResponseOptions fills in the options for sending a response of size bytes. The response is ordered after the
+// request's items and events. A successful response can be withdrawn if it is large or ends a stream.
 func (r *pendingRequest) setResponseOptions(o *link.SendOptions, response *wire.Response, size int) {
 	if r.window != nil {
 		o.Stream = &r.window.stream
 	}
-	if response.Error == nil && (size > minWithdrawnBytes || response.Streamed) {
+	worthWithdrawing := size > minWithdrawnBytes || response.Streamed
+	if response.Error == nil && worthWithdrawing {
 		o.Caller = r.decoded.CallerKey
 		o.Call = r.key.response()
 		o.Deadline = r.deadline
@@ -31,7 +34,14 @@ func (r *pendingRequest) setResponseOptions(o *link.SendOptions, response *wire.
 // closeWindow ends the items and events of a request. It drops those that are still queued if the caller has given up.
 func (r *pendingRequest) closeWindow(response *wire.Response) {
 	r.window.close()
-	if err := r.Err(); err != nil && response.Error != nil && context.Cause(&r.requestContext) == err { //nolint:errorlint // the node sets a cause when it cancels
+	err := r.Err()
+	if err == nil || response.Error == nil {
+		return
+	}
+	// When the node cancels a request, it sets a cause. The caller's cancellation and deadline set none, in which case
+	// the cause is err itself.
+	callerGaveUp := context.Cause(&r.requestContext) == err //nolint:errorlint // a cause that wraps err must not match
+	if callerGaveUp {
 		r.session.link.Discard(&r.window.stream)
 	}
 }
@@ -43,11 +53,11 @@ func (s *session) withdrawResponse(kind link.Kind, key requestKey) {
 	}
 }
 
-// Expired implements [link.Expirer].
+// Expired implements [link.Expirer]. The link calls it after withdrawing a response whose deadline has passed.
 func (s *session) Expired(call link.Call, kind link.Kind) {
 	e := rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedYes,
 		"deadline exceeded before the result was sent: the connection is congested or too slow")
-	// The call has already counted as a success.
+	// The call has already counted as a success, so the congestion is recorded separately.
 	s.node.Refuse(s.link.RemoteAddr(), "congestion", e.Message)
 	s.replaceResponse(s.replyKind(kind), requestKey{id: call.ID, u: call.Name}, e)
 }
