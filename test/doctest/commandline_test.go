@@ -40,6 +40,9 @@ func TestSecuredCluster(t *testing.T) {
 	awaitCommand(t, "mpreg call echo 1 --node b && mpreg call echo 1 --node c")
 	session(t, d.section(t, "Call from the shell"))
 
+	if got, err := echoFromEnv(t.Context()); got != "hi" || err != nil {
+		t.Errorf("echo with ClientFromEnv = %q, %v, want hi", got, err)
+	}
 	client, err := secureClient(os.Getenv("MPREG_URL"))
 	testkit.Must(t, err)
 	defer client.Close()
