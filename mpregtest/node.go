@@ -163,7 +163,7 @@ func (n *Node) serve() {
 
 // ready waits until the node is serving and records its URL.
 func (n *Node) ready() error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	p, _ := n.current()
 	if err := p.server.Ready(ctx); err != nil {

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// patience is the timeout for startup and convergence. It is generous so that tests pass on
+	// waitTimeout is the timeout for startup and convergence. It is generous so that tests pass on
 	// a busy machine.
-	patience = time.Minute
+	waitTimeout = time.Minute
 
 	// The polling interval starts short, for small clusters, and grows to keep polling cheap in
 	// large ones.
@@ -43,13 +43,13 @@ const (
 // discrepancies.
 func (c *Cluster) WaitConverged() {
 	c.t.Helper()
-	timeout, stop := after(patience)
+	timeout, stop := after(waitTimeout)
 	defer stop()
 	agreed := false
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		doubts := c.doubts()
+		mismatches := c.mismatches()
 		switch {
-		case len(doubts) > 0:
+		case len(mismatches) > 0:
 			agreed = false
 		case agreed:
 			return
@@ -66,11 +66,11 @@ func (c *Cluster) WaitConverged() {
 			if agreed {
 				return
 			}
-			slices.Sort(doubts)
-			if more := len(doubts) - mostDoubts; more > 0 {
-				doubts = append(doubts[:mostDoubts], fmt.Sprintf("and %d more", more))
+			slices.Sort(mismatches)
+			if more := len(mismatches) - mostDoubts; more > 0 {
+				mismatches = append(mismatches[:mostDoubts], fmt.Sprintf("and %d more", more))
 			}
-			c.t.Fatalf("mpregtest: cluster did not converge within %v:\n  %s", patience, strings.Join(doubts, "\n  "))
+			c.t.Fatalf("mpregtest: cluster did not converge within %v:\n  %s", waitTimeout, strings.Join(mismatches, "\n  "))
 		}
 	}
 }
@@ -83,10 +83,10 @@ func after(d time.Duration) (passed <-chan struct{}, stop func() bool) {
 	return c, time.AfterFunc(d, func() { close(c) }).Stop
 }
 
-// doubts lists the discrepancies between the nodes' views and the actual cluster.
-func (c *Cluster) doubts() []string {
+// mismatches lists the discrepancies between the nodes' views and the actual cluster.
+func (c *Cluster) mismatches() []string {
 	gone := c.former()
-	doubts := unnoticed(c.clients)
+	mismatches := unnoticed(c.clients)
 	var views []view
 	var hosts []*host
 	for _, node := range c.nodes {
@@ -96,10 +96,10 @@ func (c *Cluster) doubts() []string {
 		}
 		// Check lost connections first: until they are noticed, messages buffered on them can
 		// restore a node that the view has already dropped.
-		doubts = append(doubts, unnoticed(p.host)...)
+		mismatches = append(mismatches, unnoticed(p.host)...)
 		select {
 		case <-p.done:
-			doubts = append(doubts, fmt.Sprintf("%s stopped serving: %v", node.host, p.err))
+			mismatches = append(mismatches, fmt.Sprintf("%s stopped serving: %v", node.host, p.err))
 		default:
 			views, hosts = append(views, newView(node.host, p.server)), append(hosts, p.host)
 		}
@@ -109,20 +109,20 @@ func (c *Cluster) doubts() []string {
 	}
 	for _, v := range views {
 		if v.part != noPart {
-			doubts = append(doubts, v.doubts(views, gone)...)
+			mismatches = append(mismatches, v.mismatches(views, gone)...)
 		}
 	}
-	return doubts
+	return mismatches
 }
 
 // unnoticed lists the lost connections that h has not closed yet.
-func unnoticed(h *host) (doubts []string) {
+func unnoticed(h *host) (mismatches []string) {
 	for _, conn := range h.open() {
 		if conn.lost() {
-			doubts = append(doubts, fmt.Sprintf("%s has not noticed that its connection to %s was lost", h.name, conn.remote))
+			mismatches = append(mismatches, fmt.Sprintf("%s has not noticed that its connection to %s was lost", h.name, conn.remote))
 		}
 	}
-	return doubts
+	return mismatches
 }
 
 // former returns a snapshot of c.gone.
@@ -158,33 +158,33 @@ func newView(name string, s *mpreg.Server) view {
 	return v
 }
 
-// doubts lists the errors in v. gone maps the IDs of stopped or killed servers to node names.
-func (v view) doubts(others []view, gone map[string]string) (doubts []string) {
+// mismatches lists the errors in v. gone maps the IDs of stopped or killed servers to node names.
+func (v view) mismatches(others []view, gone map[string]string) (mismatches []string) {
 	if v.joining {
-		doubts = append(doubts, v.name+" is not ready yet")
+		mismatches = append(mismatches, v.name+" is not ready yet")
 	}
 	alone := true
 	for _, other := range others {
-		if doubt := v.doubt(other); doubt != "" {
-			doubts = append(doubts, doubt)
+		if mismatch := v.mismatch(other); mismatch != "" {
+			mismatches = append(mismatches, mismatch)
 		}
 		alone = alone && (other.id == v.id || other.part != v.part)
 	}
 	if !alone { // an isolated node cannot tell whether the others failed or it is cut off
 		for _, name := range v.suspect {
-			doubts = append(doubts, fmt.Sprintf("%s still suspects %s", v.name, name))
+			mismatches = append(mismatches, fmt.Sprintf("%s still suspects %s", v.name, name))
 		}
 	}
 	for id := range v.members {
 		if name, ok := gone[id]; ok {
-			doubts = append(doubts, fmt.Sprintf("%s still lists the stopped or killed %s as alive", v.name, name))
+			mismatches = append(mismatches, fmt.Sprintf("%s still lists the stopped or killed %s as alive", v.name, name))
 		}
 	}
-	return doubts
+	return mismatches
 }
 
-// doubt describes the error in v's entry for other, or returns "".
-func (v view) doubt(other view) string {
+// mismatch describes the error in v's entry for other, or returns "".
+func (v view) mismatch(other view) string {
 	known, ok := v.members[other.id]
 	switch {
 	case v.part == other.part && !ok:

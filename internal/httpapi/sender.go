@@ -31,7 +31,7 @@ type callerKey struct{ handler *Handler }
 func (h *Handler) SenderOf(r *http.Request) (*Sender, *rpcerr.Error) {
 	// A request that the application makes up may have the context of one with other credentials.
 	caller, ok := r.Context().Value(callerKey{h}).(*session.HTTPCaller)
-	if !ok || !caller.Sent(r) {
+	if !ok || !caller.MatchesRequest(r) {
 		var rejection *rpcerr.Error
 		caller, _, rejection = h.sessions.Authenticate(r, session.IfVerified)
 		if rejection != nil {
@@ -65,7 +65,7 @@ func (s *Sender) Do(ctx context.Context, request *wire.Request, results codec.Co
 		h.engine.CountRejected(origin, request, e)
 		return nil, e
 	}
-	response, err := h.engine.Caller(origin, results).Within(s.r.Context()).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
+	response, err := h.engine.Caller(origin, results).WithinHandler(s.r.Context()).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (s *Sender) Report(call *wire.Failed) { s.handler.engine.Caller(s.origin(ni
 
 // Ready waits until the node accepts requests, or ctx is done.
 func (s *Sender) Ready(ctx context.Context) error {
-	return s.handler.engine.Caller(s.origin(nil), nil).Within(s.r.Context()).Ready(ctx)
+	return s.handler.engine.Caller(s.origin(nil), nil).WithinHandler(s.r.Context()).Ready(ctx)
 }
 
 func (s *Sender) origin(quota *admission.Quota) job.Origin {

@@ -81,9 +81,9 @@ func unknownHostError(host string) *rpcerr.Error {
 // Identity returns the identity from the latest successful check of the caller's credentials.
 func (c *HTTPCaller) Identity() *hook.Identity { return &c.principal.Load().identity }
 
-// Sent reports whether r came on the same connection, and with the same token and headers, as the request with
+// MatchesRequest reports whether r came on the same connection, and with the same token and headers, as the request with
 // which the caller was authenticated. It is false on a node without an authenticator, which keeps no credentials.
-func (c *HTTPCaller) Sent(r *http.Request) bool {
+func (c *HTTPCaller) MatchesRequest(r *http.Request) bool {
 	a, b := c.principal.Load().credentials, credentialsOf(r)
 	if a.Headers == nil {
 		return false
