@@ -45,7 +45,7 @@ func TestViews(t *testing.T) {
 			{name: "node-1", id: "b", part: row.partB, members: offers("b")},
 			{name: "node-2", id: "c", part: row.partC, members: map[string]string{"c": "something"}},
 		}
-		got := views[0].doubts(views, gone)
+		got := views[0].mismatches(views, gone)
 		slices.Sort(got)
 		if diff := cmp.Diff(row.want, got); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
@@ -61,7 +61,7 @@ func TestConvergenceConditions(t *testing.T) {
 		p := c.nodes[0].process
 		says := func(want string) {
 			t.Helper()
-			if got := strings.Join(c.doubts(), "\n"); got != want {
+			if got := strings.Join(c.mismatches(), "\n"); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}
