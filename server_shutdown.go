@@ -54,8 +54,9 @@ func (s *Server) lameDuck(failed <-chan error) error {
 //
 // The functions run after [Config.LameDuck], one at a time in the order in which they were added.
 // They share one [Config.DrainTimeout]. When it expires, their context is done and the drain begins
-// without waiting for them. Serve returns their errors. A function that is added after the first
-// has started is not called.
+// without waiting for them, with a DrainTimeout of its own. An error stops neither the later
+// functions nor the drain; Serve returns it at the end. A function that is added after the first has
+// started is not called.
 func (s *Server) BeforeDrain(f func(context.Context) error) {
 	s.configuring.Lock()
 	defer s.configuring.Unlock()
