@@ -49,10 +49,10 @@ func (d Def[F]) Register(r interface {
 // Prefer this method to the package-level [Bind] and [Call], whose types the compiler cannot
 // compare with the provider's.
 //
-// Unless you set a codec with [WithCodec] or [UseCodec], Bind chooses one from the types in F. It
-// uses the faster [codec.CBOR] if they consist only of booleans, numbers and strings, and of
-// pointers, slices, arrays, maps and structs of those. It uses JSON if they contain anything that
-// the two codecs could treat differently:
+// Unless you set a codec with [WithCodec] or [UseCodec], this method chooses one from the types in F.
+// It uses the faster [codec.CBOR] if they consist only of booleans, numbers and strings, and of
+// pointers, slices, arrays, maps and structs of those. It uses JSON if they contain anything that the
+// two codecs could treat differently:
 //
 //   - an interface, an error value or a protobuf message
 //   - a type with a marshal or unmarshal method, such as [time.Time]
@@ -71,9 +71,9 @@ func (d Def[F]) Bind(c *Client, opts ...CallOption) F {
 }
 
 // Check verifies that the running providers of d are compatible with F. The compiler cannot ensure
-// that, because a provider may have been built from another version of the definition. Check
-// examines every registration that calls through c can reach (see [At] and [OnNode]), without
-// calling the function. The caller needs permission to call mpreg.peers and mpreg.describe.
+// that, because a provider may have been built from another version of the definition. Check examines
+// every registration that matches the options of c ([At] and [OnNode]), without calling the function.
+// The caller needs permission to call mpreg.peers and mpreg.describe.
 //
 // A provider is compatible if it accepts every argument that F can send, and F accepts every result
 // that it can return. Either side may have additional optional fields. Workers' functions and the
@@ -227,8 +227,8 @@ func (c *Client) encodedSchema(t reflect.Type) (json.RawMessage, error) {
 //	func(context.Context, A...) iter.Seq2[R, error] // a stream; see Stream
 //	func(context.Context, A...) (iter.Seq2[R, error], error)
 //
-// A stream's call starts when the sequence is ranged over. So in the last form the returned error is
-// always nil, and the sequence yields any error that the function returns.
+// Each loop over a stream's sequence makes a new call, and none is made before. So in the last form
+// the returned error is always nil, and the sequence yields any error that the function returns.
 //
 // One parameter may be an input stream: an iter.Seq2[T, error] or an [io.Reader].
 //

@@ -8,8 +8,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Add adds a call of d to a request. Prefer it to [Request.Add], because the command's arguments
-// and result are checked against F:
+// Add adds a call of d to a request. Prefer it to [Request.Add], because the command's arguments and
+// result are checked against F at run time. args does not include the context:
 //
 //	booked := Book.Add(r, order)
 //	bookings := Mine.Add(r).After(booked)

@@ -7,13 +7,12 @@ import (
 	"github.com/mpreg/mpreg/internal/cluster"
 )
 
-// Watch yields an event whenever this node learns of a change in another node's state, URLs
-// or functions, until ctx is done or this node stops. It begins with a [MemberJoined] for
-// each existing node, so no change is lost between listing and watching.
+// Watch yields an event whenever this node learns of a change in another node's state, URLs or
+// functions, until ctx is done or this node stops. It begins with a [MemberJoined] for each other
+// node that is in the cluster, so no change is lost between listing and watching.
 //
-// At most one event per node is pending. A slow reader may miss intermediate changes, but
-// never the latest state. The sequence is single-use. Multiple watchers may run
-// concurrently.
+// At most one event per node is pending. A slow reader may miss intermediate changes, but never the
+// latest state. Each loop over the sequence starts a new watch, and several may run concurrently.
 func (s *Server) Watch(ctx context.Context) iter.Seq[MemberEvent] {
 	return func(yield func(MemberEvent) bool) {
 		s.cluster.Watch(ctx, func(e cluster.MemberEvent) bool {
