@@ -17,7 +17,7 @@
 // Engine and InProcess are safe for concurrent use. After Start, only Interrupt and Abandon may be called on an
 // Execution, from any goroutine, until the Responder's Done.
 //
-// An execution has no goroutine of its own; see package dispatch. Hedges, fetches, recomputations and lease renewal
-// use goroutines, and the execution waits for all of them. Everything but a function's context can come from a pool:
-// see [Memory] and [Execution.Reuse].
+// An execution has no goroutine of its own; see package dispatch. Hedges, fetches, recomputations and lease renewal use
+// goroutines, and the execution waits for all of them. Everything but a context that application code has seen can come
+// from a pool: see [Memory] and [Execution.Reuse].
 package engine

@@ -11,7 +11,8 @@
 //     with its history.
 //   - A target's rank is its number of locs beyond those that the call names. Routing uses the targets with the fewest.
 //     A matching target with more is a standby.
-//   - A movable call asks a busy target to reject it at once, so that the coordinator can try another.
+//   - A movable call asks a busy target to reject it rather than queue it for long, so that the coordinator can try
+//     another.
 //   - A catalog is the list of functions that a node provides.
 //
 // # Reading order

@@ -52,9 +52,10 @@ func (p *Picker) isFull(choice cluster.Choice, q *Query) bool {
 	return choice.Target.Full(q.options.Deadline, p.clock)
 }
 
-// mayWaitTooLong reports whether the call is better rejected than queued at the chosen target. That holds in two cases.
-// A key or a preference can fill one target's queue while other targets are idle. And a short timeout may expire before
-// the call has passed through a full queue and run, which takes about 1+QueueFactor call durations.
+// mayWaitTooLong reports whether the chosen target, if busy, should send the call back for another target to run. That
+// holds in two cases. A key or a preference can fill one target's queue while other targets are idle. And a short
+// timeout may expire before the call has passed through a full queue and run, which takes about 1+QueueFactor call
+// durations.
 func (q *Query) mayWaitTooLong(choice cluster.Choice) bool {
 	if q.Key != 0 || len(q.prefer) > 0 {
 		return true

@@ -11,7 +11,7 @@ import (
 // [route.Table.Prefer] decides between the two targets, and this file finds them.
 
 // choosePreferred returns the target for a query with preferred locs. It reports false if ordinary routing should
-// decide, because no target has those locs, or because a key, a forwarding node or the request determines the node.
+// decide, because no target has all of those locs, or because the call has a key, was forwarded or names a node.
 func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice, bool) {
 	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false

@@ -20,9 +20,9 @@ func (p *Picker) RestartingSince(q *Query) time.Time {
 	return p.cluster.Departures.RestartingSince(q.Function, node, q.Locs)
 }
 
-// ExplainRestart returns err, the error of a call that has no target left, marked as restarting if a worker for the
-// call is. NotFound then becomes Unavailable, because the function is expected back. An error that the function itself
-// has returned, or that is not about a missing provider, stays unchanged.
+// ExplainRestart returns err, the error of a call that has no target left, with a mark if a worker that could run the
+// call is restarting. NotFound then becomes Unavailable, because the function is expected back. An error that the
+// function itself has returned, or that is not about a missing provider, stays unchanged.
 func (p *Picker) ExplainRestart(q *Query, err error) error {
 	e := rpcerr.From(err)
 	missing := e.Code == rpcerr.NotFound || e.Code == rpcerr.Unavailable

@@ -18,12 +18,12 @@ const (
 	maxBackoff = 2 * time.Second
 
 	// maxRestartWait is how long after the exit of a supervised worker calls wait for its successor. Later calls fail
-	// at once, so that a crash loop does not fill the nodes with waiting calls. If further workers exit meanwhile, one
-	// call waits at most twice as long.
+	// at once, unless they ask to wait for a route, so that a crash loop does not fill the nodes with waiting calls. If
+	// further workers exit meanwhile, one call waits at most twice as long.
 	maxRestartWait = 10 * time.Second
 
-	// maxOwnerWait is how long a call waits for the news that its key has another owner, which takes well under a
-	// second.
+	// maxOwnerWait is how long a call waits for a new owner after its key's owner has stopped serving. If the routing
+	// table shows none by then, the call fails.
 	maxOwnerWait = 2 * time.Second
 
 	// responseMargin is how long before its deadline a call stops waiting, capped at a tenth of the

@@ -102,7 +102,7 @@ func (c *Consumer) override(n int, b *plan.Binding) *plan.Override {
 }
 
 // routingKey reads the routing key that ref refers to, and returns its hash. A missing or invalid key is an error,
-// unless ref points into a fallback. A key is only a hint, so routingKey then returns 0, for no key.
+// unless ref points into a fallback. routingKey then returns 0, and the call is routed like any call without a key.
 func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	var part plan.Part
 	switch parent := c.Record.parent; {
@@ -133,7 +133,8 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 }
 
 // Recover recomputes the input that err reports as lost. It returns nil if the command may be dispatched again, and
-// otherwise the command's error. Both splices and err come from the failed dispatch.
+// otherwise the command's error. Both splices and err come from the failed dispatch. An err that reports no lost input
+// is returned unchanged.
 func (c *Consumer) Recover(ctx context.Context, splices []wire.Splice, err error) error {
 	input, lease := c.lostInput(splices, err)
 	if lease == nil {

@@ -5,7 +5,7 @@
 // # Terms
 //
 //   - If command b uses the result of command a, then a is an input of b, and b is a consumer of a.
-//   - A successor of a command must run after that command, whether or not it uses the result.
+//   - A successor of a command is explicitly ordered after that command, whether or not it uses the result.
 //   - A binding is a reference from a consumer's arguments to an input, or to a part of an input.
 //   - A fan-out is a command that makes many calls, its elements: one per shard or, in a map, one per item of a list.
 //   - A lease is a small reference to a result in a node's result store. That node is the result's holder.
@@ -13,9 +13,10 @@
 //
 // # Large results
 //
-// A large result that only other commands need stays on the node that produced it, under a lease. Otherwise the
-// coordinator would be the bottleneck of every graph. The coordinator leases its own large results too, so that they
-// can spill to disk, other nodes fetch each only once, and no argument is built before its command runs.
+// A large result, above Config.KeepBytes, that only other commands need normally stays on the node that produced it,
+// under a lease. Otherwise the coordinator would be the bottleneck of every graph. The coordinator leases its own large
+// results too, so that they can spill to disk, other nodes fetch each only once, and no argument is built before its
+// command runs.
 //
 // The coordinator renews its leases while the request runs. It sends a consumer's arguments with splices, and the
 // consumer's node fetches the data; see package transfer. A holder drops a result when the lease is released or
@@ -23,7 +24,8 @@
 //
 // If a consumer cannot fetch a result, the coordinator first asks the holder directly. If the result is gone, retrying
 // the consumer elsewhere cannot help, so the coordinator recomputes the result. The consumer fails if the result's
-// function is not idempotent, or if the result is lost more than maxRecomputations times.
+// function is not idempotent, if its command has a successor, or if the result is lost more than maxRecomputations
+// times.
 //
 // # Reading order
 //

@@ -14,7 +14,8 @@ import (
 )
 
 // Fallbacks tracks the optional commands of a request, and what its response leaves out. An optional command that fails
-// or times out does not fail its request. There are two kinds:
+// or times out does not fail its request, unless the request's own time is up or RequireShards is not met. There are
+// two kinds:
 //
 //   - An explicitly optional command has a fallback value from the caller, which replaces its result.
 //   - A command is implicitly optional if all its consumers are optional, the caller does not get its result, and no
@@ -147,7 +148,7 @@ func (f *Fallbacks) Apply(ctx context.Context, o *Outcome) {
 		return // an implicitly optional command has no fallback
 	}
 	if r.parent == nil && cmd.FansOut() {
-		// The fallback of a fan-out replaces single elements. A fan-out that failed as a whole has none.
+		// The fallback of a fan-out replaces single elements. A fan-out that failed as a whole yields an empty list.
 		o.Value = codec.Raw(codec.JSON{}, []byte("[]"))
 	} else {
 		o.Value = optional.Fallback
@@ -167,6 +168,7 @@ func (f *Fallbacks) newFailure(index int, err *rpcerr.Error) failure {
 		indirect.Details = root.Details
 		return failure{failed: true, err: indirect, root: root}
 	}
+	// Carrying keeps the registered errors of err, so that the consumers' errors match them too.
 	root := apperr.Carrying(inputFailed(cmd.Name, err.Code, rpcerr.Shorten(err.Message, maxInputMessage)), err)
 	return failure{failed: true, err: root, root: root}
 }

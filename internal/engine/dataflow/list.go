@@ -50,7 +50,8 @@ func (l *List) Len() int { return l.count }
 // Element returns the record of an element.
 func (l *List) Element(position int) *Record { return &l.elements[position] }
 
-// Store stores the result of an element, or its fallback.
+// Store stores the result of an element, or its fallback. It fails if the list, or all results of the request together,
+// have grown too large.
 func (l *List) Store(o *Outcome) *rpcerr.Error {
 	t := l.table
 	// Many small results add up to a list that no message could carry, so the later ones are leased too.
@@ -78,7 +79,8 @@ func (l *List) Store(o *Outcome) *rpcerr.Error {
 	return nil
 }
 
-// Omit leaves an element out of the list and reports true, unless the list would become empty.
+// Omit leaves an element out of the list, so that later results move up, and reports true. If the list would become
+// empty, it changes nothing and reports false.
 func (l *List) Omit(element *Record) bool {
 	if l.omitted+1 == l.count {
 		return false

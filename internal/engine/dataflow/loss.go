@@ -94,6 +94,7 @@ func (t *Table) makeReachable(ctx context.Context, r *Record, lease *wire.Lease)
 	j := t.job
 	moved := false
 	if lease.Node != j.Node.ID {
+		// move releases this reservation of memory.
 		if reserved := t.reserve(lease); reserved {
 			moved = t.move(ctx, r, lease)
 		}

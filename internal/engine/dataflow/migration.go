@@ -31,7 +31,8 @@ const maxHolderAttempts = int(resultstore.LeaseTTL/maxPause) + 3
 //
 // The migration works in rounds on one goroutine, which runs until stop is called. Each round tries to move every
 // remaining result. A result for which this node has no capacity stays with its holder, which waits as long as it can,
-// and is tried again in each round. A result whose move has failed maxHolderAttempts times is given up.
+// and is tried again in each round. A result whose move has failed maxHolderAttempts times stays there too, and is not
+// tried again.
 type migration struct {
 	table   *Table
 	cancel  context.CancelFunc
@@ -116,6 +117,7 @@ func (m *migration) moveAll(ctx context.Context, leases map[*Record]*wire.Lease)
 		slots <- struct{}{}
 		reserved := false
 		if t.hasCapacity(lease, moving.Load()) {
+			// TryAddOptional succeeds only while the node is far below its memory limit.
 			reserved = t.job.Admission.TryAddOptional(nil, lease.Size)
 		}
 		if !reserved {

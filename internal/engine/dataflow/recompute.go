@@ -158,8 +158,8 @@ func (c *recomputer) restore(ctx context.Context, r *Record, lost *wire.Lease) e
 }
 
 // rerun runs a command again and stores its result, after recomputing any of its inputs that were released. It fails
-// unless the command is idempotent. gone describes the loss for error messages, and is nil if the result was released
-// instead of lost.
+// unless the command is idempotent and has no successor, which is a command that is explicitly ordered after it. gone
+// describes the loss for error messages, and is nil if the result was released instead of lost.
 func (c *recomputer) rerun(ctx context.Context, r *Record, gone *loss) error {
 	t := c.table
 	cmd := t.command(r)

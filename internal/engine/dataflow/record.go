@@ -49,7 +49,7 @@ type stored struct {
 	result     codec.Value // the value or its lease; null for a fan-out that has leased elements
 	idempotent bool        // the command may run again; a fan-out as a whole may not
 	elided     bool        // the result went straight to the next command of a chain, and no node has it
-	released   bool        // no node has the result any more
+	released   bool        // consumers can no longer use the result; the response still can
 }
 
 // lease returns the result's lease, or nil.

@@ -16,9 +16,10 @@ const (
 
 // A retention decides when results are released. Only the scheduler's goroutine uses it.
 //
-// Normally a result is released when its last consumer has finished. But a finished consumer may have to run again, if
-// its own result is on another node and is lost there. Take the graph a -> b -> c, where the result of a is small and
-// that of b is leased on another node. Recomputing b would need a, so a is retained until b is released.
+// Normally a result is released when its last consumer has finished. Table.release still keeps what the response needs.
+// But a finished consumer may have to run again, if its own result is on another node and is lost there. Take the graph
+// a -> b -> c, where the result of a is small and that of b is leased on another node. Recomputing b would need a, so a
+// is retained until b is released.
 //
 // Retained results wait in a queue, and each command that finishes rechecks a few of them. [Table.Close] releases
 // whatever remains.

@@ -8,7 +8,7 @@ import "github.com/mpreg/mpreg/internal/rpcerr"
 //
 // The fan-out queue is distinct from the function's own queue, in which calls wait for a slot on the provider.
 
-// usesQueue reports whether the task is of a kind that waits in the fan-out queue instead of failing. The calls of a
+// usesQueue reports whether the task is of a kind that waits in the fan-out queue instead of failing. Most calls of a
 // fan-out wait, because one failure would waste the work of all the others.
 func (t *Task) usesQueue() bool {
 	j := t.request.job
@@ -19,7 +19,7 @@ func (t *Task) usesQueue() bool {
 		// The call may be recursive. Its callers would then hold the very slots that it waits for.
 		return false
 	case t.spec.Element:
-		// An element of a list always waits. A shard waits only if the request cannot do without it.
+		// An element of a list waits even if it is optional. A shard waits only if the request cannot do without it.
 		overList := j.Plan.Steps[t.spec.Index].List != nil
 		return overList || !t.spec.Optional
 	}
@@ -46,6 +46,7 @@ func (t *Task) joinsQueue() bool {
 	if t.spec.Element && !t.request.job.Origin.Nested() {
 		return e.Limit() == rpcerr.LimitMaxConcurrent && t.usesQueue()
 	}
+	// NamesQueue means that the concurrency limit rejected the call, and the function has a queue of its own.
 	return rpcerr.NamesQueue(e.Details) && t.usesQueue()
 }
 

@@ -55,8 +55,10 @@ func (r *Request) crashCount(command string) uint8 {
 	return r.job.Request.Crashes.Count + uint8(r.crashes.of(command))
 }
 
-// mustStop reports whether c is a hedged attempt that has had a crash. Such an attempt must not go on to another
-// worker, because the concurrent attempt may crash a worker too, and together they would exceed the limit.
+// mustStop reports whether c is a hedged attempt that has had a crash. A node that got such an attempt from its
+// coordinator must not retry it on another of its workers, because the concurrent attempt may crash a worker too, and
+// together they would exceed the limit. mustStop affects only that local retry. The coordinator knows the crashes of
+// both attempts, and may still retry.
 func (c *call) mustStop() bool {
 	crashes := c.crashes()
 	return crashes.Hedged && crashes.Count > 0
@@ -88,7 +90,8 @@ func (r *Request) withCrashes(command string, e *rpcerr.Error) *rpcerr.Error {
 
 // expectRetry saves the request's crash counts after cmd has failed with e, so that the client's retry continues from
 // them. It does so only if the client may retry, and the retry could reach another worker: a provider is left, or the
-// retry would wait for one. duration is how long the last attempt ran.
+// retry would wait for one. duration is how long the last attempt ran. It helps to recognize the retry, whose timeout
+// is shorter by at least that much; see failedRequest.mayBeRetriedAs.
 func (r *Request) expectRetry(cmd *wire.Command, e *rpcerr.Error, duration time.Duration) {
 	if !r.crashes.any() || e.Code != rpcerr.Unavailable || !r.mayBeRetried() {
 		return

@@ -15,8 +15,8 @@
 //
 // # Rules
 //
-// A command that may have run is retried only if its function is idempotent and no stream item was sent. A command that
-// was reported as not executed never starts afterwards.
+// A command that may have run is retried only if its function is idempotent, has sent no stream item, and has not begun
+// to read an input stream. A command that was reported as not executed never starts afterwards.
 //
 // During a flight the task is suspended. The response resumes it, usually on the read goroutine of the other node's
 // link. Three rules follow:

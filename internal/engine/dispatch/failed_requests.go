@@ -114,7 +114,7 @@ func (t *failedRequests) remove(caller admission.CallerKey, key uint64, match fu
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// fingerprint returns a hash of the functions, locs and arguments of a request's commands.
+// fingerprint returns a hash of the names, functions, locs and arguments of a request's commands.
 func fingerprint(r *wire.Request) uint64 {
 	var h maphash.Hash
 	h.SetSeed(fingerprintSeed)

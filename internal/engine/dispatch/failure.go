@@ -15,6 +15,7 @@ import (
 func describeFailure(c *call, a *attempt) (f failedAttempt, successor bool) {
 	f.verdict = a.verdict
 	f.retryable = c.Scope().Err() == nil && isRetryable(c, a)
+	// NamesQueue means that the function's concurrency limit rejected the call, although the function has a queue.
 	f.returned = a.pick.Movable && a.verdict == verdict.Overloaded && rpcerr.NamesQueue(rpcerr.From(a.err).Details)
 	if !f.retryable || f.returned {
 		return f, false

@@ -24,7 +24,7 @@ type history struct {
 	failure, last error
 
 	// tried lists the nodes that later attempts avoid. mayRecover lists those of them that were only busy or cut off,
-	// and so deserve a second attempt when no other node is left.
+	// and so deserve a second attempt if the latest target has gone and no other node is left.
 	tried, mayRecover []*route.Node
 
 	retries     route.Retries // decides what a retry costs
@@ -114,8 +114,8 @@ func (h *history) wantsAttempt() bool {
 }
 
 // pick sets up a zero pick with the target of the next attempt. It looks first among the nodes that were not tried,
-// then among those that may have recovered, and last takes the replacement. secondChance reports whether the nodes that
-// may have recovered were allowed again.
+// then, if the latest target has gone, among those that may have recovered, and last takes the replacement.
+// secondChance reports whether the nodes that may have recovered were allowed again.
 func (h *history) pick(picker *balancer.Picker, pick *balancer.Pick, q *balancer.Query) (secondChance bool, err error) {
 	err = picker.Pick(pick, q, h.tried)
 	secondChance = err != nil && h.targetGone() && len(h.mayRecover) > 0

@@ -48,11 +48,13 @@ func (t *Task) noTarget(err error, catalogVersion uint64) step {
 // outOfTargets waits for a provider if there is a cause, and otherwise fails the dispatch with err.
 //
 // mayRetry means that a further attempt is allowed, and only a target is missing. Only then does the command wait for a
-// restarting worker. An optional command does not wait for a restart, because its request can do without it.
+// restarting worker. An optional command does not wait for a restart, because its request can do without it. Neither
+// rule limits a wait for a route that the caller has asked for.
 func (t *Task) outOfTargets(err error, mayRetry bool) step {
 	picker := t.request.dispatcher.Picker
 	q := &t.call.query
 	err = picker.ExplainRestart(q, err)
+	// Unserved means that the call did not start for lack of a provider, which may still appear.
 	unserved := func() bool { return verdict.Of(err).IsUnserved() }
 	outlook := balancer.Outlook{
 		Requested: t.request.job.Request.WaitForRoute && !t.ranBefore() && unserved(),

@@ -22,7 +22,8 @@ import (
 //
 // A node counts the inner calls of each tree, and stops a tree that grows too large; see callTrees.
 
-// NestingOf returns the nesting of a request that is made with ctx, through any client.
+// NestingOf returns the nesting of a request that is made with ctx, through any client. It returns nil outside a
+// running call. Otherwise it also starts or joins the tree of the calling function.
 func NestingOf(ctx context.Context) *wire.Nesting {
 	if s := ScopeOf(ctx); s != nil {
 		return s.innerNesting()
@@ -98,7 +99,8 @@ func (s *Scope) weight() int64 {
 	return 1
 }
 
-// CheckNesting returns an error if a request with the nesting n is too deep, or belongs to a tree that was stopped.
+// CheckNesting returns an error if a request with the nesting n is too deep, or belongs to a tree that was stopped. A
+// request that is too deep stops its tree.
 func (r *Runner) CheckNesting(n *wire.Nesting) *rpcerr.Error {
 	// The requests of the outermost call are always allowed, so that it can handle its tree's failure with other calls.
 	if n.Depth() <= 1 {

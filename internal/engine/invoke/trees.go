@@ -29,8 +29,8 @@ const (
 // callTrees limits the trees of nested calls on one node. A tree consists of all calls below one outermost call.
 //
 // A depth limit alone is not enough. A cycle that branches fills the memory long before it is deep, or else makes
-// exponentially many calls. So a tree that reaches a limit is stopped: all its further requests fail, except for the
-// requests of the outermost call, and the tree unwinds in linear time.
+// exponentially many calls. So a tree that reaches a limit is stopped: its further requests to this node fail, except
+// for the requests of the outermost call, and the tree unwinds in linear time. Stopping does not cancel running calls.
 //
 // Only inner calls count, which are nested calls that have made a request themselves. Most trees have no inner calls,
 // and never take the lock. The zero value is ready for concurrent use.
@@ -57,7 +57,8 @@ type callTree struct {
 
 // add counts an inner call whose requests have the nesting n. It stops the call's tree in two cases:
 //
-//   - The tree alone exceeds half of the node's memory limit, which is also the share of one client.
+//   - The tree alone exceeds half of the node's memory limit, which is also the share of one client. Its memory is
+//     estimated at callBytes per request.
 //   - All trees together exceed the limit, and this tree is neither small nor below the average size.
 func (t *callTrees) add(n *wire.Nesting, weight int64, cfg *config.Config) {
 	treeLimit := max(cfg.MaxInFlightBytes/callBytes/2, minTreeLimit)

@@ -96,7 +96,8 @@ func (b *Budget) handBackSize(cmd *wire.Command) int64 {
 	return size
 }
 
-// Expect makes later reservations for cmd expect a result of this size.
+// Expect makes later reservations for cmd expect a result of size bytes. The estimate applies to other calls of the
+// function too.
 func (b *Budget) Expect(cmd *wire.Command, size int64) {
 	// The size comes from another node, so it is capped.
 	size = min(size, b.job.Node.Config.MaxInFlightBytes)
@@ -146,7 +147,7 @@ func (b *Budget) streams(cmd *wire.Command) bool {
 }
 
 // TryReserve reserves budget for the result of cmd, and reports false if the client has none left. It gives up any
-// earlier reservation of cmd.
+// earlier reservation of cmd. It reports true without reserving if the command needs no reservation.
 func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	b.Release(cmd)
 	quota, reserves := b.quota()
@@ -274,7 +275,8 @@ func (b *Budget) ReleaseResponse() {
 	}
 }
 
-// Close releases all reservations. A canceled attempt may make a reservation even after the response.
+// Close releases all reservations. A canceled attempt may make a reservation even after the response, so Close must be
+// called again when all attempts have ended.
 func (b *Budget) Close() {
 	if !b.hasReservations.Load() {
 		return

@@ -97,16 +97,16 @@ type fanOut struct {
 // Any reports whether any function has a queue.
 func (qs *FanOutQueues) Any() bool { return qs.count.Load() > 0 }
 
-// Has reports whether cmd's function has a queue.
+// Has reports whether there is a queue for cmd's function and locs, and the node that j names, if any.
 func (qs *FanOutQueues) Has(j *Job, cmd *wire.Command) bool {
 	qs.mu.Lock()
 	defer qs.mu.Unlock()
 	return qs.queues[queueKeyOf(j, cmd)] != nil
 }
 
-// Wait blocks until j's call of cmd gets a turn. rejected reports whether the function has just rejected the call.
-// Unless Wait returns an error, the caller must call Done when the call has ended, or Wait again if the call is
-// rejected.
+// Wait blocks until j's call of cmd gets a turn. It fails if ctx is done, or shortly before the deadline if the fan-out
+// has not begun. rejected reports whether the function has just rejected the call. Unless Wait returns an error, the
+// caller must call Done when the call has ended, or Wait again if the call is rejected.
 func (qs *FanOutQueues) Wait(ctx context.Context, j *Job, cmd *wire.Command, rejected bool) *rpcerr.Error {
 	qs.mu.Lock()
 	q := qs.open(queueKeyOf(j, cmd))

@@ -20,7 +20,8 @@ func WithOptionalTimeout(ctx context.Context, cmd *wire.Command) (context.Contex
 	return context.WithTimeoutCause(ctx, timeout, cause.AsCause())
 }
 
-// MayFallBack reports whether a request with the context ctx can continue after an optional command has failed.
+// MayFallBack reports whether a request still has time to continue after an optional command has failed. ctx must be
+// the request's context, without the command's own timeout.
 func MayFallBack(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	// ctx.Err is not enough: another node may report the request's timeout before the timer here has fired.

@@ -33,7 +33,7 @@ type Waits struct {
 
 // Until describes the end of a wait. A wait also ends when its context is done.
 type Until struct {
-	// Event is what the task waits for.
+	// Event is what the task waits for. It may be nil, for a plain pause.
 	Event <-chan struct{}
 	// Sibling reports whether only another task of the request can cause Event.
 	Sibling bool
@@ -106,9 +106,9 @@ const capacityPoll = 2 * time.Second
 // task's own siblings may have caused the rejection: if a function allows 4 concurrent calls, a request with 1,000
 // calls must slow down, not fail. finishedBefore is the value of Finished when the task was dispatched.
 //
-// If a sibling is running, ForCapacity waits to be woken, for at most capacityPoll, and reports true. Otherwise it
-// returns at once, and reports whether a sibling has finished since the dispatch. If no sibling has, this request did
-// not cause the rejection.
+// If a sibling is running, ForCapacity waits to be woken, for at most capacityPoll, and reports true, even if ctx is
+// done. Otherwise it returns at once, and reports whether a sibling has finished since the dispatch. If no sibling has,
+// this request did not cause the rejection.
 func (w *Waits) ForCapacity(ctx context.Context, finishedBefore int64) bool {
 	w.mu.Lock()
 	siblingRunning := w.running > 1

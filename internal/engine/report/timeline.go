@@ -38,7 +38,7 @@ func (c *Command) RecordShard(result codec.Value) {
 		return
 	}
 	run := shardRun{span: *c.span, level: r.job.Plan.Steps[c.index].Level - 1, name: c.command.Name}
-	// A request that returns intermediate results uses no leases, so result is the value itself.
+	// The fan-outs of a request that returns intermediate results use no leases, so result is the value itself.
 	if request.ReturnIntermediate {
 		run.result = result
 	}
