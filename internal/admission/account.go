@@ -93,8 +93,8 @@ func (a *account) adoptNodeEstimate() {
 	}
 }
 
-// limit returns the client's budget for results. A guess is seldom right, so it is held only to the node's larger
-// budget.
+// limit returns the client's budget for results. A guess is seldom right, so while the forecast is a guess, limit
+// returns the node's budget instead.
 func (a *account) limit() int64 {
 	if a.forecast.source == guess {
 		return a.controller.resultLimit(nodeResultDivisor)
@@ -196,6 +196,7 @@ func (a *account) release(r *Reservation) {
 func (a *account) endRound(timedOut bool) {
 	if timedOut || a.forecast.hasResult || time.Since(a.since) >= minRoundTimeout {
 		a.forecast.endRound(timedOut)
+		// A size below the threshold for large results becomes 0, and calls then need no reservation.
 		a.forecast.estimate = a.controller.ifLarge(a.forecast.estimate)
 	}
 	a.round++

@@ -24,7 +24,7 @@ type pool struct {
 // Task is a unit of work for [Controller.Go].
 type Task interface{ Work() }
 
-// A worker is a goroutine of a pool.
+// A worker is a goroutine of a pool. It is unrelated to the external workers that provide functions.
 type worker struct {
 	tasks  chan Task // capacity 1
 	stripe int       // the stripe on which the latest task was submitted

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// A result cannot be rejected: its function has run. So clients that read slowly are throttled before
-// their calls start. A call whose result is expected to be large reserves that size, and waits while
-// its client or the node has used up the budget for results. Other calls never wait.
+// A result cannot be rejected: its function has run. So clients that read slowly are throttled before their calls
+// start. A call whose result is expected to be large reserves that size, and waits while its client or the node has
+// used up the budget for results. A function's results are assumed to be large until its first result; see guessedSize.
+// Calls with small results never wait for this budget.
 const (
 	nodeResultDivisor   = 2 // the node's budget is 1/2 of MaxInFlightBytes
 	clientResultDivisor = 8 // a client's budget is 1/8
@@ -56,7 +57,8 @@ func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservati
 }
 
 // ReserveResult asks for the budget of a client's call of function. Unless ready is true, the call must wait for
-// [Reservation.Granted]. The reservation is nil if the call needs none. The caller must release it.
+// [Reservation.Granted]. The reservation is nil if the call needs none. The caller must release it. quota must not be
+// nil.
 func (c *Controller) ReserveResult(quota *Quota, function string) (r *Reservation, ready bool) {
 	return c.reserve(quota, keyOf(function), true)
 }
@@ -89,8 +91,8 @@ func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Rese
 	return r, false
 }
 
-// ClientResultSize returns the size of a client's own results of function, or 0 if they are small. known is false if
-// the client has had none, or no client has had large ones.
+// ClientResultSize returns the size of a client's own results of function, or 0 if they are small. The size is a
+// prediction for one result, in bytes. known is false if the client has had none, or no client has had large ones.
 func (c *Controller) ClientResultSize(quota *Quota, function string) (size int64, known bool) {
 	key := keyOf(function)
 	if quota.accountsInBucket(key).Load() == 0 {
@@ -110,7 +112,8 @@ func (c *Controller) expectsSmall(quota *Quota, key functionKey) bool {
 	return c.results.sizes.isSmall(key) && (quota == nil || quota.accountsInBucket(key).Load() == 0)
 }
 
-// Granted returns a channel that is closed when a call that had to wait may start.
+// Granted returns a channel that is closed when a call that had to wait may start. The channel is nil if the
+// reservation was ready at once.
 func (r *Reservation) Granted() <-chan struct{} { return r.granted }
 
 // TryStart confirms a reservation after the call has waited for a concurrency limit. It reports false if r is nil, if r

@@ -86,7 +86,8 @@ func parseChunk(frame []byte) (c chunkFrame, err error) {
 	return c, nil
 }
 
-// chunk handles a CHUNK frame. It returns an error if the chunk is malformed.
+// chunk handles a CHUNK frame of at least minFrame bytes. It returns an error for an invalid header or a nested chunk.
+// A chunk that is inconsistent with its lane goes to Handler.Malformed instead.
 func (a *assembler) chunk(frame []byte) error {
 	c, err := parseChunk(frame)
 	if err != nil {

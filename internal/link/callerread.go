@@ -77,6 +77,7 @@ func (r *reader) maybePark() (ownsLoop bool) {
 		return true
 	}
 	cr.streak = 0
+	// Flush the messages that the handled input has caused, before the loop sleeps.
 	r.conn.idle()
 	cr.release()
 	<-cr.unpark

@@ -47,6 +47,7 @@ func (c *conn) receiveMore(n int) (int, error) {
 	case !in.socket.available():
 		return c.receive(in.reserveForWait())
 	}
+	// Flush the messages that the handled input has caused, before the read blocks.
 	c.idle()
 	return c.received(in.socket.read(&in.inputBuffer))
 }

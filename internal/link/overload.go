@@ -9,12 +9,14 @@ import "time"
 // without a deadline is never late. When a late message is lost, meaning that it is withdrawn or its sender gives up,
 // the link counts as overloaded for as long as that message had waited. Two rules apply during an overload:
 //
-//   - Late messages wait until no other message does, and the one most recently found late goes first; see deferLate.
+//   - Late messages wait until no other message in their rotation does, and the one most recently found late goes
+//     first; see deferLate.
 //   - Large messages of a similar size are written one after another, because interleaving would make all of them late;
 //     see [scheduler.openLane].
 //
 // For example, a message with 8 s until its deadline is late after 2 s. If it expires unwritten, the rules apply for
-// the next 8 s. They only reorder messages and drop none, so a link that recovers still sends everything.
+// the next 8 s. They do not affect messages in the scheduler's control and prompt classes. They only reorder messages
+// and drop none, so a link that recovers still sends everything.
 
 // lateDivisor defines lateness: a message may wait for 1/lateDivisor of its time. The remaining time is for writing the
 // message, and for the network.

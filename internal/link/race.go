@@ -24,9 +24,9 @@ func retryDelay(elapsed time.Duration) time.Duration {
 // On return the others are canceled, and drop receives the result of any that still
 // succeeds.
 //
-// A failed attempt is repeated while the race lasts, so that an address that recovers does
-// not wait for an unresponsive one to time out. Once each attempt has failed, winner is −1
-// and errs lists the first error of each in order of occurrence.
+// A failed attempt is repeated while the race lasts, so that an address that recovers does not wait for an unresponsive
+// one to time out. Once each attempt has failed at least once, the race ends: winner is −1 and errs lists the first
+// error of each in order of occurrence.
 //
 // Race waits only for attempts, so try must honor its context. start runs each attempt and
 // owns its goroutine.

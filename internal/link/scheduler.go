@@ -37,8 +37,8 @@ const (
 //  2. Prompt transfers, which have just begun to wait, with a message of at most promptBytes.
 //  3. Bulk transfers, among which callers take turns. Any transfer that has data left after a turn becomes bulk.
 //
-// So a small message waits only for the writes in progress, however many bulk transfers there are, and no transfer
-// starves. This is how fq_codel treats sparse flows (RFC 8290).
+// So a prompt message waits only for the writes in progress and for other control and prompt messages, however many
+// bulk transfers there are, and no transfer starves. This is how fq_codel treats sparse flows (RFC 8290).
 //
 // A message above LargeMessage is written in pieces. On a framed link it first needs a lane (see [lanes]), and then
 // sends one chunk per turn. On an unframed link its pieces are websocket fragments, which no other message may

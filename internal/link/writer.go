@@ -51,6 +51,7 @@ func (w *writer) init(e *endpoint, r *reader) {
 	w.reader = r
 	w.flushFunc = w.flush
 	w.queue.framed = e.framed
+	// Only clients mask their frames, so in.masked means that this end is the server.
 	w.queue.out = output{masked: !e.conn.in.masked, records: e.cfg.Compression}
 	w.queue.backlog.meter = e.cfg.Meter
 	w.keepalive = newKeepalive(&e.cfg, e.conn.in.masked)
@@ -65,7 +66,8 @@ func (w *writer) finish() {
 	w.queue.backlog.close()
 }
 
-// SetPeerLimit records the size of the largest frame that the peer accepts.
+// SetPeerLimit records the size of the largest frame that the peer accepts. It only limits how many bytes of large
+// frames are interleaved: the link still sends a larger frame.
 func (w *writer) SetPeerLimit(bytes int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// A Slot identifies an entry of an [Index]. Later entries have higher slots.
+// A Slot identifies an entry of an [Index]. Later entries have higher slots. It is unrelated to the slots that limit
+// concurrent calls.
 type Slot uint64
 
 // page returns the number of the 64-slot range that s is in.

@@ -1,7 +1,8 @@
 // Package route selects the node that runs a call. It tracks each node's functions,
 // and picks a matching node that is healthy and has few calls in flight.
 //
-// The package does no I/O, starts no goroutines and reads time from [Local.Clock].
+// The package does no I/O, starts no goroutines and reads time from [Local.Clock], except to compute the time until a
+// call's deadline.
 //
 // # Model
 //
@@ -17,10 +18,11 @@
 // with the fewest extra locs of their own. [Table.Choose] picks one:
 //
 //   - If the query has a key, rendezvous hashing decides.
-//   - If the query lists nodes that hold the call's inputs, the candidate that holds the
-//     most bytes wins.
-//   - Otherwise the one of two random candidates with fewer calls in flight wins, unless
-//     a hop would be wasted, or the call would queue there while another has a free slot.
+//   - If the query lists nodes that hold the call's inputs, the candidate that holds the most bytes wins, unless it
+//     does clearly worse than another; see [Table.Prefer].
+//   - Otherwise the one of two random candidates with fewer calls in flight wins, unless the call would queue there
+//     while another has a free slot. A local candidate is preferred if its node is idle, or if it would finish its
+//     calls sooner than a hop takes.
 //
 // If every candidate was tried, hangs or is unreachable, the matching targets with the
 // next fewest extra locs become the candidates. [Target.Full] tells the caller of Choose
@@ -28,7 +30,8 @@
 //
 // A target's number of extra locs is its rank, and a target of a worse rank is a standby. A preferred target is one
 // that a call has a reason to use, such as the holder of its inputs. A call's alternative is another target that could
-// have run it, with which the health policy compares the outcome. A target that does clearly worse is ejected.
+// have run it, with which the health policy compares the outcome. A target that does clearly worse is ejected: it stays
+// in the table, but calls without a key use it only as probes or as a last resort.
 //
 // Read target.go first, then choose.go and load.go for the choice, and call.go for what is learned from a call.
 // table.go, group.go and index.go store the offers. docs/internals/load.md explains the policy.
@@ -43,8 +46,8 @@
 //
 //   - A table reflects the current catalogs, regardless of the order of updates. A target
 //     that an update does not change keeps its pointer and its health.
-//   - Groups, candidates and targets are immutable to readers, except for health and node
-//     counters. Target slices are append-only and are copied on removal.
+//   - Groups, candidates and targets are immutable to readers, except for health, capacity and counters. Target slices
+//     are append-only and are copied on removal.
 //   - An update invalidates the affected cache entries under the table's lock, so later
 //     choices never see a stale route.
 //   - Queries for functions that no node provides retain no memory.

@@ -34,8 +34,8 @@ func (l *Latencies) tracked() map[string]*histogram {
 	return nil
 }
 
-// P95 returns the function's 95th percentile latency, or 0 if there are too few samples.
-// The first call starts tracking the function.
+// P95 returns the function's 95th percentile latency, or 0 if there are too few samples. The first call starts tracking
+// the function, unless maxTrackedFunctions are tracked already, in which case the result stays 0.
 func (l *Latencies) P95(function string) time.Duration {
 	if h := l.tracked()[function]; h != nil {
 		return h.p95()

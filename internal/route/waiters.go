@@ -60,8 +60,8 @@ func (w *Waiters) Remove(function string, anyNode bool) {
 	w.waiting.Add(-1)
 }
 
-// Next returns a channel that is closed when the function's offers next change. The
-// caller must be registered with Add.
+// Next returns a channel that is closed when the function may have a new offer, which need not match the call's locs.
+// The removal of a remote offer may go unnoticed. The caller must be registered with Add.
 func (w *Waiters) Next(function string) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()

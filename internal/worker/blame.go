@@ -35,6 +35,7 @@ func blame(calls map[string]pendingCall, lost *rpcerr.Error) map[string]*rpcerr.
 		}
 	}
 
+	// The error reports only this crash. history.add combines it with the call's earlier ones.
 	blamed := lost.WithCrashes(1)
 	errs := make(map[string]*rpcerr.Error, len(calls))
 	for id, c := range calls {

@@ -15,6 +15,7 @@ import (
 // A worker may declare the types of a function in three optional fields of its offer: "signature" is a line of text for
 // people, "schema" has JSON Schemas of the parameters and the result, and "input" names the parameter that takes an
 // input stream. This file validates the fields and limits their size. A bad declaration never prevents a registration.
+// The node does not check arguments against the signature or the schemas.
 
 // Limits on the types that a worker declares for its functions.
 const (

@@ -22,5 +22,6 @@
 //
 // # Concurrency
 //
-// Calls run on their callers' goroutines. The lock order is registry, Pool, group, Worker.
+// Calls run on their callers' goroutines. The lock order is Pool.removing, registry, Pool.mu, group, Worker. The
+// isolation's lock also precedes a group's.
 package worker

@@ -29,7 +29,8 @@ func (s *Succession) Offers(workers []*Worker) map[string]string {
 //
 // Routing keys are assigned by hashing workers' numbers. HandOver pairs old and new workers in the order of their
 // numbers, and swaps the numbers of each pair. So a successor inherits its predecessor's keys, and no key of another
-// worker moves. The old workers are then marked as unresponsive, which makes them a last resort.
+// worker moves. The old workers are then marked as unresponsive, which makes them a last resort. The successors have
+// had that mark while on standby, to keep calls away, and now lose it.
 func (s *Succession) HandOver(old, successors []*Worker) {
 	p := s.pool
 	p.update(func(*registry.Tx) {

@@ -26,7 +26,8 @@ type history struct {
 	crashedStart time.Time     // the start of the attempt whose worker crashed; zero if no worker has
 }
 
-// add records a failed attempt in the slot s, and reports whether another attempt may follow.
+// add records a failed attempt in the slot s, and reports whether another attempt may follow. The caller checks the
+// retry budget and the context.
 func (h *history) add(s *slot, start time.Time, outcome verdict.Verdict, err *rpcerr.Error) bool {
 	h.retries.Add(outcome)
 	if rpcerr.CrashesOf(err) > 0 {

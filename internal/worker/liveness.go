@@ -33,15 +33,17 @@ func (w *Worker) HasServed() bool {
 // such announcement, or has registered functions again since.
 func (w *Worker) LeftAt() *time.Time { return w.leftAt.Load() }
 
-// SetUnresponsive sets whether new calls prefer the node's other workers to w. The supervisor sets it for a worker that
-// is silent, and also for a worker that is on standby or has been replaced.
+// SetUnresponsive sets whether new calls prefer the node's other workers to w. The keys of w then move to those workers
+// too. The supervisor sets it for a worker that is silent, and also for a worker that is on standby or has been
+// replaced.
 func (w *Worker) SetUnresponsive(unresponsive bool) { w.routing.SetSuspect(unresponsive) }
 
-// Abort closes the worker's link immediately. Its calls fail with cause, and may have run.
+// Abort closes the worker's link immediately. Its pending attempts end as after a crash, so idempotent calls may be
+// retried; see [Pool.Disconnect].
 func (w *Worker) Abort(cause error) { w.link.Abort(cause) }
 
-// Avoided returns the workers that are unresponsive or ejected for bad health, and so get calls only as probes or as a
-// last resort. Each worker maps to the alphabetically first function for which it is avoided.
+// Avoided returns the workers that are unresponsive or ejected for bad health, and so get calls without a key only as
+// probes or as a last resort. Each worker maps to the alphabetically first function for which it is avoided.
 func (p *Pool) Avoided() map[*Worker]string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,8 +13,9 @@ import (
 // callWhileOwner runs an attempt at the worker of the slot s, and ends a sharded stream if that worker loses its key.
 //
 // Each key of a sharded function is owned by one worker, and can move when workers join or leave the group. A stream
-// that stayed at the old owner could wait forever for calls that now go to the new owner. So the stream gets
-// DrainTimeout to finish, and is then canceled. Calls without a stream or without an owner are not watched.
+// that stayed at the old owner could wait forever for calls that now go to the new owner. So once its key has moved,
+// the stream gets DrainTimeout to finish, and is then canceled. Calls that are not sharded, or that have no stream in
+// either direction, are not watched.
 func (g *group) callWhileOwner(ctx context.Context, s *slot, call *callState) (codec.Value, *rpcerr.Error) {
 	m := s.member
 	if !call.owned || !call.streams() {

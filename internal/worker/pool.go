@@ -69,7 +69,8 @@ func NewPool(node *nodestate.State, r *registry.Registry, retries *route.Budgets
 	}
 }
 
-// Register adds all offers of a worker's HELLO, or none if it returns an error.
+// Register adds all offers of a worker's HELLO, or none if it returns an error. Earlier offers stay, except that an
+// offer replaces the worker's own with the same name and locs.
 func (p *Pool) Register(w *Worker, hello *wire.WorkerNotice) *rpcerr.Error {
 	list, err := normalizeOffers(hello.Offers, w.locs)
 	if err != nil {
@@ -140,7 +141,7 @@ func (p *Pool) releaseNumber(w *Worker) {
 	p.vacancies = slices.Insert(p.vacancies, i, w.number)
 }
 
-// Goodbye removes the offers that a worker's GOODBYE names.
+// Goodbye removes the offers that a worker's GOODBYE names, or all of them if it has no list. Running calls continue.
 func (p *Pool) Goodbye(w *Worker, goodbye *wire.WorkerNotice) {
 	p.removing.Lock()
 	defer p.removing.Unlock()
@@ -214,7 +215,8 @@ func (p *Pool) groupsOf(w *Worker, offers []wire.WorkerOffer) iter.Seq[*group] {
 	return maps.Keys(matches)
 }
 
-// Disconnect withdraws the functions of w, fails its pending calls, and returns the number of those calls.
+// Disconnect withdraws the functions of w, fails its pending attempts, and returns their number. group.run may still
+// retry the calls.
 //
 // The disconnect counts as a crash (see blame) unless it has another explanation: the worker was already leaving, the
 // link was closed on purpose, or the worker rejected a message as too large. In the last case, the largest call gets an
@@ -284,7 +286,7 @@ func closedAsTooBig(cause error) bool {
 	return ok && closed.Remote && closed.Code == link.StatusTooBig
 }
 
-// closedNormally reports whether either end has closed a link on purpose.
+// closedNormally reports whether either end has closed a link with a status that indicates no error.
 func closedNormally(cause error) bool {
 	closed, ok := errors.AsType[*link.CloseError](cause)
 	return ok && (closed.Code == link.StatusNormal || closed.Code == link.StatusGoingAway)

@@ -13,8 +13,8 @@ import (
 //   - Before a call is sent, the worker does not know of it. A worker that is leaving may disconnect as soon as its
 //     GOODBYE is confirmed, so the confirmation must wait for such calls. Each call gets a ticket, a sequence number,
 //     with its slot, and AfterSent waits for the tickets issued so far.
-//   - After a call is canceled, its function may still be running. The call keeps its slot until the worker reports
-//     that the function has stopped; see Worker.cancel.
+//   - After a call is canceled, its function may still be running. If the function has a concurrency limit and the
+//     worker responds to canceled calls, the call keeps its slot until that response; see Worker.cancel.
 
 // maxWaiters limits the pending callbacks of AfterSent. So many accumulate only if the worker is not reading, and
 // further callbacks then run at once.
@@ -97,8 +97,8 @@ func (c canceledCall) end() {
 // cancel unregisters a call and asks the worker to stop it. It reports false if the call is no longer pending.
 //
 // If the worker has promised to respond to canceled calls, the call counts as running until that response arrives. If
-// the function also has a concurrency limit, the call keeps its slot until then. Otherwise the next call would be sent
-// to a worker that is still occupied, and wait there.
+// the function also has a concurrency limit, the call keeps its slot until then. Without that, the next call would be
+// sent to a worker that is still occupied, and wait there.
 func (w *Worker) cancel(id string, s *slot, call *callState) bool {
 	w.mu.Lock()
 	_, pending := w.calls[id]
@@ -124,8 +124,8 @@ func (w *Worker) cancel(id string, s *slot, call *callState) bool {
 	return true
 }
 
-// sendCancel asks the worker to stop a call, without blocking. It reports false if the link's send queue is full. The
-// worker is then not reading, and the call keeps running.
+// sendCancel asks the worker to stop a call, without blocking. It reports false if the link is closed or its send queue
+// is full. The request is not repeated, so the function may keep running.
 func (w *Worker) sendCancel(id string) bool {
 	return w.link.TrySend(w.kind, wire.AppendCancel(nil, id)) == nil
 }

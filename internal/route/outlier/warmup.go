@@ -22,7 +22,8 @@ const (
 	rewarmAfter    = time.Minute
 	rewarmInterval = time.Hour
 
-	// maxMiss limits the successes that count as cache misses, so that one very long call does not hide later hangs.
+	// maxMiss caps the duration that is taken as the provider's longest success, so that one very long call does not
+	// hide later hangs.
 	maxMiss = 5 * time.Second
 )
 
