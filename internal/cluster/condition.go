@@ -10,8 +10,9 @@ import (
 // A Condition is a snapshot of how much of its cluster a node reaches, as of the last step of the gossip machine.
 // Isolated implies CutOff, which implies MissesNodes.
 type Condition struct {
-	// Isolated means that the node has seeds but has reached no other node yet, or that it has lost all its peers, the
-	// last of which did not leave. The node still serves, but its view of the cluster may be incomplete.
+	// Isolated means that the node has seeds other than itself but has reached no other node yet, or that it has lost
+	// all its peers, the last of which did not leave. The node still serves, but its view of the cluster may be
+	// incomplete.
 	Isolated bool
 	// CutOff means that the node is isolated, or has recently lost most of its cluster.
 	CutOff bool
@@ -27,9 +28,10 @@ type Condition struct {
 	// HasNamesake means that another alive node has this node's name.
 	HasNamesake bool
 
-	// Alive is the number of nodes that this node reaches, including itself.
+	// Alive is the number of nodes that gossip lists as alive, including this node. Suspects do not count, and a direct
+	// link is not required. Alive is 1 while the node is isolated.
 	Alive int
-	// Shrunk is zero unless the cluster has lost nodes and has since forgotten all of them.
+	// Shrunk is zero unless nodes have failed without being replaced, and gossip has since forgotten all of them.
 	Shrunk Shrinkage
 }
 

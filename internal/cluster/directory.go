@@ -23,7 +23,8 @@ type directoryEntry struct {
 // change. memberTable.mu must be held.
 func (t *memberTable) dropDirectory() { t.directory.Store(nil) }
 
-// lookUp returns the current directory. Only the first call after a change takes the lock.
+// lookUp returns the current directory. Only the first call after a change takes the lock. memberTable.mu must not be
+// held, here or in the lookups below.
 func (t *memberTable) lookUp() *directory {
 	if d := t.directory.Load(); d != nil {
 		return d
@@ -56,7 +57,7 @@ func (m *Member) directoryEntry() directoryEntry {
 	return e
 }
 
-// ByID returns the member with the given ID, or nil.
+// ByID returns the member with the given ID, or nil. The member may be dead or have left. This node is not a member.
 func (c *Cluster) ByID(id string) *Member {
 	return c.table.byID(id)
 }
@@ -64,8 +65,8 @@ func (c *Cluster) ByID(id string) *Member {
 // byID implements [Cluster.ByID].
 func (t *memberTable) byID(id string) *Member { return t.lookUp().byID[id].member }
 
-// Find returns the member with the given ID or, failing that, name; or nil. Among members with the
-// same name it prefers the healthiest, then the most recently started.
+// Find returns the member with the given ID or, failing that, name; or nil. Among members with the same name it prefers
+// the healthiest, then the most recently started. Like ByID, it never finds this node.
 func (c *Cluster) Find(node string) *Member {
 	d := c.table.lookUp()
 	return cmp.Or(d.byID[node].member, d.byName[node])

@@ -32,7 +32,9 @@ func (c *Cluster) resolveLoop(name string) {
 		urls, err := c.seeds.lookup(ctx, name)
 		settled := false
 		c.step(func(m *gossip.Machine, now time.Duration) {
-			if first { // a slow lookup must not make established peers look like newcomers
+			if first {
+				// Restart the period in which a seed's rejection makes this node unready; see Readiness.JoinError. A
+				// slow lookup could otherwise use it up before the first dial.
 				c.seeds.beginBootstrap()
 			}
 			if changed := c.seeds.recordLookup(name, urls, err); changed {

@@ -47,12 +47,14 @@ type leaseOutbox struct {
 	done           chan struct{} // closed when the goroutine ends
 }
 
-// Renew extends leases on the node with the given ID by [resultstore.LeaseTTL]. It does not block.
+// Renew makes leases on the node with the given ID expire [resultstore.LeaseTTL] after the update arrives. It does not
+// block, and a lost update is not reported.
 func (n *LeaseNotifier) Renew(id string, tokens []wire.Token) {
 	n.notify(id, &wire.LeaseUpdate{TTL: resultstore.LeaseTTL, Renew: tokens})
 }
 
-// Release makes the node with the given ID drop a result, or its cached copy. It does not block.
+// Release makes the node with the given ID drop a result, or its cached copy. It does not block. If the update is lost,
+// the lease expires.
 func (n *LeaseNotifier) Release(id string, t wire.Token) {
 	n.notify(id, &wire.LeaseUpdate{Release: []wire.Token{t}})
 }
@@ -149,8 +151,8 @@ func (n *LeaseNotifier) sendBatch(m *Member, u *wire.LeaseUpdate) {
 	}
 }
 
-// SendUpdate sends u to the node with the given ID, and waits until u is on the last link of its route. If this node is
-// a relay, q has the previous node and the number of hops.
+// SendUpdate sends u to the node with the given ID, and waits until u is queued on the last link of its route, so u may
+// not have been applied yet. If this node is a relay, q has the previous node and the number of hops.
 func (n *LeaseNotifier) SendUpdate(ctx context.Context, id string, u *wire.LeaseUpdate, q *route.Query) error {
 	m := n.table.byID(id)
 	if m == nil {

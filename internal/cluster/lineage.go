@@ -53,8 +53,8 @@ func (list *founders) has(f wire.Founder) bool {
 // start with only this node and gain the first peer. memberTable.mu must be held.
 func (ln *lineage) hasMet() bool { return len(ln.founders) > 1 }
 
-// isStarting reports whether the sender of h may have yet to reach its seeds. It compares two clocks, so nothing
-// important may depend on it.
+// isStarting reports whether the sender of h may have yet to reach its seeds. It compares the sender's start time with
+// the local clock, so nothing important may depend on it.
 func isStarting(h *wire.Hello) bool {
 	return time.Since(time.UnixMilli(h.Incarnation)) < 2*bootstrapTimeout
 }

@@ -41,7 +41,7 @@ func (c *Cluster) ActivityResumed(l *Link) {
 	var fx effects
 	if m := l.member; m != nil && !l.removed && l.silent {
 		l.silent = false
-		fx = c.reselectLink(m, gossip.Lost)
+		fx = c.reselectLink(m, gossip.Lost) // Lost applies only if no usable link is left
 	}
 	c.table.mu.Unlock()
 	c.apply(fx)
@@ -63,7 +63,8 @@ const cutTimeout = 4 * time.Second
 var errCut = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection stopped responding before the response arrived")
 
 // abandonCutLinks fails the repeatable calls on silent links to members that can be reached in another way. Such a
-// member is never declared dead, so the calls would wait for the keepalive timeout. memberTable.mu must not be held.
+// member is never declared dead, so the calls would wait for the keepalive timeout. A call is repeatable if its sender
+// may send it again; the other calls keep waiting. memberTable.mu must not be held.
 func (s *sender) abandonCutLinks() {
 	var cut []*Link
 	s.table.mu.Lock()

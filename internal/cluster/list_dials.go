@@ -52,7 +52,8 @@ func (ls *Listing) Seeds() []Seed {
 // A FailingDial is a seed or a live member that the node keeps failing to connect to, or to stay connected to.
 type FailingDial struct{ Peer, Cause string }
 
-// FailingDials returns the seeds and members to which connections keep failing, sorted by peer.
+// FailingDials returns the seeds and members to which connections keep failing, sorted by peer. A seed is listed as
+// soon as its last dial or lookup has failed, and a member only after repeatedFailures.
 func (ls *Listing) FailingDials() (list []FailingDial) {
 	seeds := ls.Seeds()
 	live := make(map[string]bool) // whether an alive member advertises a URL

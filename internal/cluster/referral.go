@@ -48,7 +48,7 @@ func (p *referralPool) sample() (urls []string) {
 // update selects the members to advertise and notifies clients if they changed. memberTable.mu must
 // be held.
 //
-// A node with an authorizer advertises none: clients may not be allowed to know the other nodes, or
+// A node with an authorizer or an access file advertises none: clients may not be allowed to know the other nodes, or
 // this node may be the only one that guards them.
 func (p *referralPool) update() {
 	if p.node.Options.AuthorizesCalls() {

@@ -34,8 +34,9 @@ type sender struct {
 	dialer *dialer
 }
 
-// Send sends a request to m and returns the response. It uses an existing link, a new link or a
-// relay.
+// Send sends a request to m and returns the response. It uses an existing link, a new link or a relay. An error that m
+// or a relay responds with is in the response, so the caller must check both. Send may modify r. Of q it uses only From
+// and Hops.
 func (c *Cluster) Send(
 	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
 ) (*wire.Response, error) {
@@ -61,7 +62,7 @@ func (s *sender) send(
 		return response, err
 	}
 	originalNode := r.Node
-	r.Node = m.ID
+	r.Node = m.ID // makes a relay forward the request to m, instead of routing it
 	for _, relay := range relays {
 		if ctx.Err() != nil {
 			return nil, err
@@ -126,8 +127,8 @@ func (m *Member) awaitRemoval(ctx context.Context) {
 	}
 }
 
-// Do sends a request over m's best link. If that link closes before the request is sent, Do retries
-// on its replacement. It returns [ErrNoLink] if there is none.
+// Do sends a request over m's best link. If that link closes before the request is sent, Do retries on its replacement.
+// It returns [ErrNoLink] if there is none. Do never dials or relays.
 func (m *Member) Do(ctx context.Context, r *wire.Request, receiver rpc.Receiver) (*wire.Response, error) {
 	var before *Link
 	for {

@@ -12,7 +12,7 @@ import (
 // the step applies the machine's output to all parts. Whatever may block or call back into the cluster is collected as
 // effects, which the caller applies after it has released the lock.
 
-// step feeds an event to the gossip machine and applies the effects.
+// step feeds an event to the gossip machine and applies the effects. event runs with memberTable.mu held.
 func (c *Cluster) step(event func(m *gossip.Machine, now time.Duration)) {
 	c.table.mu.Lock()
 	fx := c.stepLocked(event)
@@ -20,7 +20,8 @@ func (c *Cluster) step(event func(m *gossip.Machine, now time.Duration)) {
 	c.apply(fx)
 }
 
-// stepLocked feeds an event to the gossip machine and returns the effects. memberTable.mu must be held.
+// stepLocked feeds an event to the gossip machine and returns the effects, which the caller must apply after unlocking.
+// event is not called before Start or after Close. memberTable.mu must be held.
 func (c *Cluster) stepLocked(event func(m *gossip.Machine, now time.Duration)) (fx effects) {
 	if c.table.machine == nil {
 		if c.table.closed {

@@ -41,7 +41,8 @@ func (t *memberTable) ensureMember(id string) *Member {
 	return m
 }
 
-// hasLinks reports whether this node is connected to another. memberTable.mu must be held.
+// hasLinks reports whether this node has a usable link to another. Silent, retired and unconfirmed links do not count.
+// memberTable.mu must be held.
 func (t *memberTable) hasLinks() bool {
 	for _, m := range t.members {
 		if m.Link() != nil {

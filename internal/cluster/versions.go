@@ -101,7 +101,7 @@ func (v *Version) add(o providedOffer, self string) {
 	switch {
 	case o.ID == self:
 		rank = 3
-	case o.Names != 0:
+	case o.Names != 0: // the provider names its parameters
 		rank = 2
 	}
 	if rank > v.rank {

@@ -55,7 +55,7 @@ func (r *Record) listLimit() byteBudget {
 
 // catalogList tracks which entries of the table this node lists in its catalog, for peers that could not observe them.
 // Every node lists the departures of its own workers. A relay, which is one of the oldest nodes, also lists the
-// departures of other nodes.
+// departures of other nodes. This role is unrelated to relaying calls.
 //
 // Sending the whole list with each change would be expensive, so changes are sent as edits. A rebuilt list leaves a
 // margin below the limits of size and count. The list is rebuilt when edits have used up the margin, which spreads the

@@ -20,7 +20,8 @@ type Change struct {
 	setsDepartures bool
 }
 
-// DeltaOf returns the change that d makes to a catalog. If d sets the resources, the catalog must be complete.
+// DeltaOf returns the change that d makes to a catalog. If d sets the resources, before must have all its functions.
+// Otherwise only its resources are read.
 func DeltaOf(before *wire.Catalog, d *wire.Delta) Change {
 	c := Change{
 		removed: d.Removed, added: d.Added, oldResources: before.Resources, newResources: before.Resources,

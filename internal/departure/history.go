@@ -193,7 +193,8 @@ func (r *Record) Outages() (list []wire.Departure) {
 	return list
 }
 
-// LearnOutages adds another node's [Record.Outages] to the history.
+// LearnOutages adds another node's [Record.Outages] to the history. They explain errors, but make no shard count as
+// missing.
 func (r *Record) LearnOutages(list []wire.Departure) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

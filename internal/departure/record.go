@@ -36,6 +36,7 @@ type Routes interface {
 }
 
 // Members is what the record needs to know about the cluster. Only the methods that apply or announce a change use it.
+// Their callers must hold the cluster's lock, which the cluster's implementation requires.
 type Members interface {
 	// Follows reports whether the given incarnation of a node is this node itself, or a member whose catalog changes
 	// this node applies.
@@ -89,7 +90,8 @@ func (r *Record) NodeLive(n Node) {
 	r.current.remove(key{n.ID, n.Incarnation})
 }
 
-// NodeNotDead records that a node is no longer listed as dead, because it has left after all or is forgotten.
+// NodeNotDead records that a node is no longer listed as dead, because it has left after all or is forgotten. Its
+// shards still count as missing, but its departure can now expire.
 func (r *Record) NodeNotDead(id string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -152,7 +154,8 @@ func (r *Record) exitOf(vacated []wire.OfferKey) *entry {
 	return newEntry(Departure{node: r.node.Name(), cause: wire.WorkerExited, since: time.Now()}, vacated, r.offers.Resources())
 }
 
-// WorkerDisconnected records that this node has withdrawn offers because their last worker's connection broke.
+// WorkerDisconnected records that this node has withdrawn offers because their last worker's connection broke. This
+// enters only the history, so it makes no shard count as missing.
 func (r *Record) WorkerDisconnected(offers []wire.OfferKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

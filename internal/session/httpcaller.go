@@ -138,7 +138,7 @@ func (c *HTTPCaller) CancelOnExpiry(ctx context.Context) (_ context.Context, sto
 }
 
 // awaitExpiry renews the caller's credentials whenever a check is due, and returns true when a renewal fails. It
-// returns false if ctx is done first, or if the credentials become valid forever.
+// returns false if ctx is done while it waits for the next check, or if the credentials become valid forever.
 func (c *HTTPCaller) awaitExpiry(ctx context.Context) bool {
 	for {
 		p := c.principal.Load()

@@ -38,8 +38,9 @@ func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	s.protocol.discard(kind, head, rpcerr.From(cause))
 }
 
-// Queued implements [link.Meter]. It records that the link's write queue has grown or shrunk by delta bytes. Queued
-// bytes always count as buffered. For a client, they also count as results that the client has yet to read.
+// Queued implements [link.Meter]. It records that the bytes copied into the link's write queue have changed by delta.
+// Large messages are not copied, so their senders account for them instead. The copied bytes always count as buffered.
+// For a client they also count as unread, and so use up the budget for large results.
 func (s *session) Queued(delta int64) {
 	controller := s.manager.admission
 	controller.AddBuffered(s.quota, delta)

@@ -24,8 +24,8 @@ import (
 // A node is protected if joining it takes credentials. Hello.Protected is B's report that it has required
 // credentials of A.
 
-// anonymousToken stands for the token of a dialed node that has none. An operator who adds authentication to a running
-// cluster accepts it until all nodes have restarted.
+// anonymousToken stands for the token of a dialed node that has none. It has no rights of its own. To add
+// authentication to a running cluster, an operator makes the authenticator accept it until all nodes have restarted.
 const anonymousToken = "anonymous"
 
 var (

@@ -8,9 +8,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// On a congested link, results wait in the write queue. Sending a result whose caller has given up would delay
-// later results until they expire too. So a queued result is withdrawn when its request is canceled or its deadline
-// passes. A short error takes its place, because every request must get a response.
+// On a congested link, results wait in the write queue. Sending a result whose caller has given up would delay later
+// results until they expire too. So a queued result that is large or ends a stream is withdrawn when its request is
+// canceled or its deadline passes. A short error takes its place, because every request must get a response.
 
 // minWithdrawnBytes is the size above which a result is worth replacing by an error. A response that carries a
 // lease is never larger, so withdrawing cannot lose a lease.
@@ -57,7 +57,8 @@ func (s *session) withdrawResponse(kind link.Kind, key requestKey) {
 func (s *session) Expired(call link.Call, kind link.Kind) {
 	e := rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedYes,
 		"deadline exceeded before the result was sent: the connection is congested or too slow")
-	// The call has already counted as a success, so the congestion is recorded separately.
+	// The call has already counted as a success, so Refuse records the congestion for the node's status. It rejects
+	// nothing.
 	s.node.Refuse(s.link.RemoteAddr(), "congestion", e.Message)
 	s.replaceResponse(s.replyKind(kind), requestKey{id: call.ID, u: call.Name}, e)
 }

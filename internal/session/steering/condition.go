@@ -16,7 +16,8 @@ type condition struct {
 	Not string `json:"not,omitempty"`
 	// At is the locs (labels) at which Function must run.
 	At []string `json:"at,omitempty"`
-	// Function is a function that the candidate must be able to run. If it is set, Locs and Nodes are ignored.
+	// Function is a function that the candidate must provide, or reach a healthy provider of. If it is set, Locs and
+	// Nodes are ignored.
 	Function string `json:"function,omitempty"`
 	// Locs is the resources that the candidate itself must have.
 	Locs []string `json:"locs,omitempty"`

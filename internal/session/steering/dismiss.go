@@ -30,8 +30,9 @@ func (d *Director) gracePeriod() time.Duration {
 	return 0
 }
 
-// dismiss makes the client leave, and returns reason. During the client's grace period, it does nothing and returns
-// nil.
+// dismiss makes the client leave, and returns reason, with which the caller should reject the client's request, if any.
+// A JSON link is not closed, so that rejection is all that a JSON client notices. During the client's grace period, it
+// does nothing and returns nil.
 func (c *Client) dismiss(reason *rpcerr.Error) *rpcerr.Error {
 	if time.Now().Before(c.stayUntil) {
 		return nil
