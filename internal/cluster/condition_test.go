@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 func TestConditionFollowsMembers(t *testing.T) {
@@ -36,7 +37,7 @@ func TestConditionTakesNoLockAndDoesNotAllocate(t *testing.T) {
 	c := newTestCluster(t)
 	c.table.mu.Lock()
 	defer c.table.mu.Unlock()
-	allocations := testing.AllocsPerRun(100, func() {
+	allocations := allocs.PerRun(t, 100, func() {
 		c.publishCondition()
 		_ = c.Condition()
 	})

@@ -25,8 +25,8 @@ type run struct {
 }
 
 // countCrashes sets RecentCrashes for the latest run of each node. It sorts runs by start time. Each run takes over the
-// count of its predecessor, and adds one if it has died recently. For example, the runs dead, dead, alive at one URL
-// get the counts 0, 0, 2.
+// count of its predecessor, and adds one if it has died recently. For example, two dead runs and a live one
+// at one URL get the counts 0, 0, 2.
 func countCrashes(runs []run, now time.Time) {
 	slices.SortFunc(runs, func(a, b run) int {
 		return cmp.Or(cmp.Compare(a.Incarnation, b.Incarnation), strings.Compare(a.ID, b.ID))

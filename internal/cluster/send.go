@@ -47,6 +47,7 @@ func (c *Cluster) Send(
 func (s *sender) send(
 	ctx context.Context, m *Member, r *wire.Request, q *route.Query, receiver rpc.Receiver,
 ) (*wire.Response, error) {
+	// A fetch only reads, so it may be abandoned on a silent link and sent again.
 	r.Repeatable = r.Repeatable || r.Fetch != nil
 	if m.best.Load() != nil {
 		response, err := m.Do(ctx, r, receiver)
@@ -219,7 +220,8 @@ func (s *sender) hasRoute(m *Member) bool {
 }
 
 // relayFailed reports whether a relayed request failed before it reached m, so that another relay may do better. m's
-// own rejection would be the same on every route.
+// own rejection would be the same on every route. An Unavailable error that was not executed still allows another
+// relay even if m sent it, unless it reports a lost result.
 func (s *sender) relayFailed(m *Member, r *wire.Response, err error) bool {
 	if err == nil && r.Error == nil {
 		return false

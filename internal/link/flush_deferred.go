@@ -48,7 +48,7 @@ func (r *reader) flushDeferred() {
 // endBurst flushes what a reader has left in the queue.
 func (w *writer) endBurst() {
 	w.mu.Lock()
-	w.burstFrames = 0
+	w.burstFrames = 0 // the threshold for an early write, which grows during a burst
 	if w.queue.empty() {
 		w.mu.Unlock()
 		return

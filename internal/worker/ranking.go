@@ -66,7 +66,7 @@ func (req slotRequest) prefers(m, other *member) bool {
 
 // healthState returns the health state of m for this call. A lower state is preferred.
 func (req slotRequest) healthState(m *member) route.HealthState {
-	displaced := req.overflow || len(req.tried) > 0 // the call has given up on its first choice
+	displaced := req.overflow || len(req.tried) > 0 // the call cannot afford to wait for its worker, or has failed there
 	return m.target.HealthState(route.AffinityOf(req.Key, displaced), m.group.clock)
 }
 

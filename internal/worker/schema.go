@@ -23,7 +23,7 @@ var errSchemaSize = errors.New("it is too large once its references are resolved
 // no unknown keywords, and has a value of the right type for each keyword.
 //
 // Inlining can make a small schema grow exponentially, so the cleaner charges its output to a budget, and fails when
-// the budget runs out.
+// the budget runs out. A schema that cannot be cleaned is logged and ignored, and its function is still registered.
 type schemaCleaner struct {
 	budget int // bytes that the results may still take, roughly
 

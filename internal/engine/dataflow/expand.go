@@ -103,6 +103,7 @@ func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
 		if b.Element || len(b.Path) == 0 {
 			continue // the value differs per element, or is a whole result and needs no lookup
 		}
+		// A path into a failed element's fallback, or into a list with leased elements, is resolved for each element.
 		source := t.records[b.From].list
 		inStoredResult := source == nil || source.input(b.Path, b.Default) == nil
 		if inStoredResult {
@@ -111,6 +112,7 @@ func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
 	}
 	shared := make([]*plan.Override, len(step.Bindings))
 	for from, bindings := range bySource {
+		// For a result that is leased on this node, Value may return the data, while Result returns the lease.
 		v := t.Value(from)
 		leased := wire.LeaseOf(t.Result(from)) != nil
 		if wire.LeaseOf(v) != nil {

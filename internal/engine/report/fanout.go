@@ -48,7 +48,7 @@ func (c *Command) expansionFailed(ctx context.Context, err *rpcerr.Error, partia
 	}
 	c.shardMissing(ctx, err, loc, partial)
 	if !partial {
-		c.request.causeCounted.Store(true)
+		c.request.causeCounted.Store(true) // so that the request does not count this failure again
 	}
 	c.addToRequestRecord(ctx, err.Code, 0)
 }
