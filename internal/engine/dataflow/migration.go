@@ -31,8 +31,8 @@ const maxHolderAttempts = int(resultstore.LeaseTTL/maxPause) + 3
 //
 // The migration works in rounds on one goroutine, which runs until stop is called. Each round tries to move every
 // remaining result. A result for which this node has no capacity stays with its holder, which waits as long as it can,
-// and is tried again in each round. A result whose move has failed maxHolderAttempts times stays there too, and is not
-// tried again.
+// and is retried in each round. A result whose move has failed maxHolderAttempts times stays there too, and is not
+// retried.
 type migration struct {
 	table   *Table
 	cancel  context.CancelFunc
