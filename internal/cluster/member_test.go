@@ -34,6 +34,21 @@ func TestFindPrefersHealthyThenNewest(t *testing.T) {
 	}
 }
 
+// A node may hear of a restarted peer through gossip before it has a link to it.
+func TestFindPrefersNewestWithoutLink(t *testing.T) {
+	c := newTestCluster(t)
+	old := addMember(c, "old", gossip.Alive)
+	old.name = "shared"
+	old.incarnation = 1
+	old.gossipIncarnation = 1
+	restarted := addMember(c, "new", gossip.Alive)
+	restarted.name = "shared"
+	restarted.gossipIncarnation = 2
+	if got := c.Find("shared"); got != restarted {
+		t.Errorf("Find returned %s, want %s", got.ID, restarted.ID)
+	}
+}
+
 func TestOnlyCallableMembersProvide(t *testing.T) {
 	c := newTestCluster(t)
 	alive, suspect := addMember(c, "a", gossip.Alive, "gpu"), addMember(c, "b", gossip.Suspect, "gpu")
