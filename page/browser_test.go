@@ -33,6 +33,7 @@ func openBrowser(t *testing.T) *browser {
 	ctx, leave := context.WithCancel(context.Background())
 	cmd := exec.CommandContext(ctx, program, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage",
 		"--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--hide-scrollbars",
+		"--ignore-certificate-errors", // the browser does not know the tests' CA
 		"--host-resolver-rules=MAP node.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--remote-debugging-port=0", "--user-data-dir="+dir, "about:blank")
 	cmd.Stderr = io.Discard // through a pipe, so that Wait waits for all processes of the browser
 	testkit.Must(t, cmd.Start())

@@ -79,7 +79,6 @@ func TestIncidents(t *testing.T) {
 	startIncidents(t, c)
 	<-time.After(time.Minute) // a shorter slowdown or hang is not a problem
 	url := "https" + strings.TrimPrefix(c.url, "wss") + "/"
-	b.do("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil) // the browser does not know the test's CA
 	b.size(1280, 1040, "light")
 	b.logIn(url, "on-call")
 

@@ -224,7 +224,6 @@ func TestOnCall(t *testing.T) {
 	newcomer := c.node("newcomer", page.Add) // which has seen no crash
 	c.mixVersions()
 	c.expireCertificate()
-	b.do("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true}, nil) // the browser does not know the test's CA
 	for _, view := range []struct{ caller, url string }{{"viewer", newcomer.URL()}, {"on-call", c.gateway.URL()}} {
 		b.logIn("https"+strings.TrimPrefix(view.url, "wss")+"/", view.caller)
 		b.await(currentProblems, "Node billing is in a crash loop; The certificate of edge has expired; "+
