@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestLimiter compares each decision with that of the standard token bucket.
@@ -21,9 +23,9 @@ func TestLimiter(t *testing.T) {
 				ours := newLimiter(perSecond, burst)
 				theirs := rate.NewLimiter(rate.Limit(perSecond), burst)
 				tenth := time.Duration(float64(time.Second) / perSecond / 10) // of a token
-				<-time.After(30 * 24 * time.Hour)
+				testkit.Pass(30 * 24 * time.Hour)
 				for i := range 500 {
-					<-time.After(tenth * time.Duration(random.IntN(15)))
+					testkit.Pass(tenth * time.Duration(random.IntN(15)))
 					if got, want := ours.allow(), theirs.Allow(); got != want {
 						t.Fatalf("rate %v, burst %d: call %d allowed = %t, want %t", perSecond, burst, i, got, want)
 					}

@@ -56,22 +56,22 @@ func (c *cluster) register(t *testing.T, i int, s *mpreg.Server) {
 	add("size", func(b []byte) int { return len(b) }, s.Name())
 	add("work", func(x int) int {
 		if i == len(c.nodes)-1 {
-			<-time.After(time.Duration(c.slow.Load()))
+			testkit.Delay(time.Duration(c.slow.Load()))
 		}
 		return x
 	})
 	var reads atomic.Int64 // per node, so that the slow calls cannot all land on one node
 	add("read", mpreg.Func(func() {
 		if reads.Add(1)%10 == 0 {
-			<-time.After(50 * time.Millisecond)
+			testkit.Delay(50 * time.Millisecond)
 		}
 	}, mpreg.Idempotent()))
 	if i < 2 {
-		add("print", mpreg.Func(func() { <-time.After(10 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
+		add("print", mpreg.Func(func() { testkit.Delay(10 * time.Millisecond) }, mpreg.MaxConcurrent(1), mpreg.MaxQueued(1)))
 	}
 	if i == 0 {
 		// Overdue calls must overlap. Calls and scrapes both come once a second, so a scrape could hit a gap every time.
-		add("stubborn", func() { <-time.After(3 * time.Second) })
+		add("stubborn", func() { testkit.Delay(3 * time.Second) })
 		add("retired", func() {})
 	}
 }

@@ -132,7 +132,7 @@ func TestDashboard(t *testing.T) {
 	start := time.Now()
 	story := func() { // a picture shows what was before and after
 		if *plotted != "" {
-			<-time.After(chapter)
+			testkit.Delay(chapter)
 		}
 	}
 	story()

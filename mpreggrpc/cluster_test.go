@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpreggrpc"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -206,7 +207,7 @@ func TestIdempotentMethodSurvivesCrash(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, service{bidi: echo, unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) {
-			<-time.After(300 * time.Millisecond)
+			testkit.Pass(300 * time.Millisecond)
 			return nil, nil
 		}}, mpregtest.Latency(15*time.Millisecond))
 		var stop atomic.Bool
@@ -223,7 +224,7 @@ func TestRollingRestart(t *testing.T) {
 			})
 		}
 		for _, node := range c.Nodes() {
-			<-time.After(1100 * time.Millisecond)
+			testkit.Pass(1100 * time.Millisecond)
 			must(t, node.Stop())
 			node.Restart()
 			c.WaitConverged()

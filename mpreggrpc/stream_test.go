@@ -20,6 +20,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregproto"
 )
 
@@ -183,7 +184,7 @@ func TestGoroutinesOutliveHandler(t *testing.T) {
 				results <- err
 				results <- s.Send(nil)
 			}()
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			return nil
 		}}).FullDuplexCall(t.Context())
 		must(t, err)
@@ -221,7 +222,7 @@ func TestUnreadStreamsAreBounded(t *testing.T) {
 			}
 			ended <- err
 		}()
-		<-time.After(5 * time.Second)
+		testkit.Pass(5 * time.Second)
 		synctest.Wait()
 		if up.Load() > limit || down.Load() > limit {
 			t.Errorf("%d bytes were sent up and %d down, and nobody reads them", up.Load(), down.Load())
@@ -322,7 +323,7 @@ func TestMessagesOfAllSizes(t *testing.T) {
 				stream.Send(&pb.StreamingOutputCallRequest{Payload: payload(content(i))})
 			}
 		}()
-		<-time.After(time.Second) // so that messages wait in every queue
+		testkit.Pass(time.Second) // so that messages wait in every queue
 		var got []*pb.Payload
 		for range sizes {
 			response, err := stream.Recv()

@@ -32,7 +32,7 @@ func TestChaos(t *testing.T) {
 					"split":   func(i int) { c.Partition(random.Perm(nodes)[:i]) },
 					"cut":     func(i int) { c.Cut(i, (i+1)%nodes) },
 					"heal":    func(int) { c.Heal() },
-					"wait":    func(i int) { <-time.After(time.Duration(i*i) * time.Second) },
+					"wait":    func(i int) { testkit.Pass(time.Duration(i*i) * time.Second) },
 					"restart": func(i int) {
 						if !running[i] {
 							c.Node(i).Restart()
@@ -54,7 +54,7 @@ func TestChaos(t *testing.T) {
 					}
 					// Dials that were held may go on, replace good links, and
 					// fail.
-					<-time.After(time.Minute)
+					testkit.Pass(time.Minute)
 					c.WaitConverged()
 					agree(t, c, c.Nodes()...)
 				}

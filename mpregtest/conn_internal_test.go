@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // pair returns the ends of a connection between two hosts.
@@ -222,7 +224,7 @@ func TestDeadlines(t *testing.T) {
 				set(t, time.Now().Add(time.Second))
 				waiting = begin(op, one)
 				set(t, time.Now().Add(3*time.Second))
-				<-time.After(2 * time.Second)
+				testkit.Pass(2 * time.Second)
 				waits(t, "with a deadline that was put off", waiting)
 				io.undo(near, far)
 				ended(t, "with its wish", waiting, 1, nil)

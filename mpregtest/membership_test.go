@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -128,7 +129,7 @@ func TestShortPartition(t *testing.T) {
 				_, err := c.Node(0).Server().Client().With(mpreg.At("node-1")).Call(t.Context(), "where")
 				answered <- err
 			}()
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			synctest.Wait()
 			if len(answered) > 0 {
 				t.Errorf("%s: answered, with %v", name, <-answered)
@@ -229,7 +230,7 @@ func TestFreezeAll(t *testing.T) {
 		if took := time.Since(start); took != time.Millisecond {
 			t.Errorf("waited %v of fake time for frozen nodes", took)
 		}
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		for _, n := range c.Nodes() {
 			n.Thaw()
 		}
@@ -278,7 +279,7 @@ func TestCut(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := mpregtest.NewCluster(t, 3, mpregtest.Setup(hostsOwn), quiet())
 				cut(c)
-				<-time.After(30 * time.Second) // until the nodes have noticed
+				testkit.Pass(30 * time.Second) // until the nodes have noticed
 				c.WaitConverged()
 				know(t, c.Nodes()...)
 				serves(t, c, c.Node(2), c.Nodes()...)

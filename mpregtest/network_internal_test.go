@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestDialRefused: the errors are those of a real network.
@@ -209,7 +211,7 @@ func TestLatency(t *testing.T) {
 		buf, got := make([]byte, 10), make([]byte, 10)
 		ended(t, "the first write", begin(near.Write, buf[:3]), 3, nil)
 		read := begin(far.Read, got)
-		<-time.After(latency / 2)
+		testkit.Pass(latency / 2)
 		ended(t, "the second write", begin(near.Write, buf[:4]), 4, nil)
 		near.Close()
 		ended(t, "a write to the closed end", begin(far.Write, buf), 10, nil)

@@ -35,7 +35,7 @@ func startIncidents(t *testing.T, c *securedCluster) {
 		callers.Go(func() {
 			for ctx.Err() == nil {
 				call(ctx)
-				<-time.After(pause)
+				testkit.Delay(pause)
 			}
 		})
 	}
@@ -77,10 +77,14 @@ func TestIncidents(t *testing.T) {
 	b := openBrowser(t)
 	c := startSecuredCluster(t)
 	startIncidents(t, c)
-	<-time.After(time.Minute) // a shorter slowdown or hang is not a problem
 	url := "https" + strings.TrimPrefix(c.url, "wss") + "/"
 	b.size(1280, 1040, "light")
 	b.logIn(url, "on-call")
+	const timeout = time.Minute + testkit.Patience // a slowdown or hang becomes a problem only after a minute
+	testkit.Poll(t, "the slowdown and the hang are listed", time.Second, timeout, func() bool {
+		problems := b.eval(`document.querySelector("#problems")?.textContent`)
+		return strings.Contains(problems, "is slower than before") && strings.Contains(problems, "may be hung")
+	})
 
 	incidents := []struct {
 		title, detail, picture string
@@ -146,7 +150,7 @@ func overviewPictures(b *browser) {
 	if *pictures == "" {
 		return
 	}
-	<-time.After(30 * time.Second)
+	testkit.Delay(30 * time.Second)
 	b.size(1280, 1220, "light")
 	shoot(b, "page")
 	b.size(1280, 800, "dark")

@@ -148,7 +148,7 @@ func (c *onCall) mixVersions() {
 	var caller sync.WaitGroup
 	c.t.Cleanup(caller.Wait)
 	caller.Go(func() {
-		for ctx := c.t.Context(); ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
+		for ctx := c.t.Context(); ctx.Err() == nil; testkit.Delay(50 * time.Millisecond) {
 			r := mpreg.NewRequest()
 			r.Add("search", "pen", 10).AtEach("shard=*").Optional(0, 0)
 			_, _ = client.Do(ctx, r)
@@ -162,8 +162,7 @@ func (c *onCall) expireCertificate() {
 	c.t.Helper()
 	s := c.node("edge", func(*mpreg.Server) {})
 	var expiry time.Time
-	testkit.Eventually(c.t, "the certificate has expired", func() bool {
-		<-time.After(100 * time.Millisecond)
+	testkit.Poll(c.t, "the certificate has expired", 100*time.Millisecond, testkit.Patience, func() bool {
 		now := time.Now()
 		if s.Status().Certificates["node"].Before(now) { // which also reloads the file
 			return true

@@ -54,7 +54,7 @@ func shop(t *testing.T, s *mpreg.Server, loc string) {
 	testkit.Must(t, s.Register("search.query", mpreg.Func(func(text string, o searched) []any { return []any{text, o.Limit, o.Strict} },
 		mpreg.Doc("Finds articles by their text."))))
 	testkit.Must(t, s.Register("search.shard", mpreg.Func(func(text string) int {
-		<-time.After(time.Duration(cmp.Or(5*len(text), 120)) * time.Millisecond) // so that the picture of a request has something to show
+		testkit.Delay(time.Duration(cmp.Or(5*len(text), 120)) * time.Millisecond) // so that the picture of a request has something to show
 		return len(text)
 	}, mpreg.Doc("Counts the finds in one shard.")), loc))
 }

@@ -142,7 +142,7 @@ func TestMarkup(t *testing.T) {
 	caller.Go(func() { // or the problem would end before the test does
 		for t.Context().Err() == nil {
 			_, _ = client.Call(t.Context(), "f"+markup)
-			<-time.After(50 * time.Millisecond)
+			testkit.Delay(50 * time.Millisecond)
 		}
 	})
 	b.open(home(s))

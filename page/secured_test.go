@@ -140,7 +140,7 @@ func runNode(text string) error {
 
 // registerFaulty registers functions with three faults: a slow shard, errors on node-b and calls that hang on node-c.
 func registerFaulty(s *mpreg.Server, spec nodeSpec) error {
-	work := func(usual time.Duration) { <-time.After(usual/2 + rand.N(usual)) }
+	work := func(usual time.Duration) { testkit.Delay(usual/2 + rand.N(usual)) }
 	var errs []error
 	for _, shard := range spec.Shards {
 		var slowdown onset

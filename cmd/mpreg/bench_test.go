@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestLoad has a function of exactly 10 ms, in fake time.
@@ -28,7 +29,7 @@ func TestLoad(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			r := row.load(t.Context(), func(context.Context) error {
-				<-time.After(10 * time.Millisecond)
+				testkit.Pass(10 * time.Millisecond)
 				return nil
 			})
 			if row.Rate > 0 && r.Rate != float64(row.calls) {

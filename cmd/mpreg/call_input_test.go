@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // startInputNode starts a node whose function "drain" reports how its input ended.
@@ -111,10 +112,10 @@ func TestInputProgress(t *testing.T) {
 		input := &inputFile{name: "a.bin", size: 4 << 20}
 		input.read.Store(1 << 20)
 		progress := showProgress(displayIn(&terminal), input)
-		<-time.After(150 * time.Millisecond)
+		testkit.Pass(150 * time.Millisecond)
 		fmt.Fprintln(progress.above(&terminal), "item")
 		input.read.Store(8 << 20)
-		<-time.After(100 * time.Millisecond)
+		testkit.Pass(100 * time.Millisecond)
 		progress.stop()
 		want := "<25%, 1.0 MiB of 4.0 MiB, 10.0 MiB/s  a.bin<item\n<8.0 MiB, 40.0 MiB/s  a.bin<"
 		if got := strings.ReplaceAll(terminal.String(), "\r"+screen.EraseLine, "<"); got != want {

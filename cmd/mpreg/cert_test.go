@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // made runs a command whose output are lines for a file .env, and returns the output.
@@ -43,7 +45,7 @@ func TestCertAndTokenSecureCluster(t *testing.T) {
 	if !strings.HasPrefix(nodeURL, "wss://") {
 		t.Errorf("the node listens at %s", nodeURL)
 	}
-	eventually(t, "two nodes", func() bool {
+	testkit.Eventually(t, "two nodes", func() bool {
 		return strings.Count(execute(t.Context(), "", "peers", "--url", other).out, "wss://") == 2
 	})
 	made(t, "cert", "--dir", "elsewhere")

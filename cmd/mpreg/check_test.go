@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // registrations maps "name loc…" to a function.
@@ -43,7 +44,7 @@ func checkedNode(t *testing.T, cfg mpreg.Config, functions registrations, opts .
 		t.Fatal(err)
 	}
 	for _, seed := range cfg.Peers {
-		eventually(t, "the new node's functions", func() bool {
+		testkit.Eventually(t, "the new node's functions", func() bool {
 			shown := strings.Fields(peersOf(t, seed)[cfg.Name])
 			return len(shown) > 2 && shown[2] != "-"
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // accessFile writes an access file with the rights of callers whose tokens are their names.
@@ -56,7 +57,7 @@ func TestDrain(t *testing.T) {
 		s.MustRegister("search", func() {}, "shard=0")
 		s.MustRegister("shared", func() {})
 	}
-	eventually(t, "four nodes and their functions", func() bool {
+	testkit.Eventually(t, "four nodes and their functions", func() bool {
 		n := 0
 		for _, m := range entry.Members() {
 			n += len(m.Functions)
@@ -80,7 +81,7 @@ func TestDrain(t *testing.T) {
 			t.Errorf("%s is %s, want %s", s.Name(), got, want)
 		}
 	}
-	eventually(t, "three nodes", func() bool { return entry.Status().Members.Left == 1 })
+	testkit.Eventually(t, "three nodes", func() bool { return entry.Status().Members.Left == 1 })
 	expect(t, exitNotExecuted, "already draining", "drain", twin.ID())
 	if got := decoded[map[string]string](t, "drain", "entry"); got["node_id"] != entry.ID() || entry.Status().State != "draining" {
 		t.Errorf("the node of the URL: %v, and it is %s", got, entry.Status().State)

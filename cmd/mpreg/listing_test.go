@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // membersJSON is an answer of mpreg.peers. Its members have all fields and one
@@ -96,7 +97,7 @@ func TestNode(t *testing.T) {
 	_, stopSecond := serve(t, "--port", "0", "--name", "second", "--peers", first, "--log-level", "error")
 	client := mpreg.NewClient(first, mpreg.Timeout(30*time.Second))
 	defer client.Close()
-	eventually(t, "the first knows the second", func() bool {
+	testkit.Eventually(t, "the first knows the second", func() bool {
 		members, err := mpreg.Call[[]mpreg.Member](t.Context(), client, "mpreg.peers")
 		return err == nil && len(members) == 2
 	})

@@ -17,7 +17,6 @@ import (
 	"syscall"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"go.uber.org/goleak"
 
@@ -98,7 +97,7 @@ func TestInterrupt(t *testing.T) {
 		if want := (interrupted{syscall.SIGTERM}); !errors.Is(context.Cause(ctx), want) {
 			t.Errorf("the cause is %v, want %v", context.Cause(ctx), want)
 		}
-		<-time.After(together)
+		testkit.Pass(together)
 		if len(exited) > 0 {
 			t.Fatalf("two signals at once ended the process with status %d", <-exited)
 		}
@@ -171,21 +170,6 @@ func TestHelp(t *testing.T) {
 type brokenPipe struct{}
 
 func (brokenPipe) Write([]byte) (int, error) { return 0, errors.New("broken pipe") }
-
-// eventually waits for a condition. It fails the test if the condition does not
-// hold within a time that is more than any machine needs.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for !ok() {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
 
 // TestEveryCommand: the help of each command has an example, each example is a valid command line, and programs
 // can have JSON.

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // peersOf returns what "mpreg peers" shows of each member, by its name: state,
@@ -47,7 +48,7 @@ func shows(t *testing.T, url string, want map[string]string) {
 			t.Logf("%s shows (-want +got):\n%s", url, cmp.Diff(want, got))
 		}
 	}()
-	eventually(t, "the members that are wanted", func() bool {
+	testkit.Eventually(t, "the members that are wanted", func() bool {
 		got = peersOf(t, url)
 		return maps.EqualFunc(got, want, func(got, want string) bool { return strings.HasPrefix(got+" ", want+" ") })
 	})

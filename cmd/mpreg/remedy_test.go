@@ -142,10 +142,10 @@ func TestStoppedNodeHint(t *testing.T) {
 	entry := startNode(t, nil)
 	t.Setenv("MPREG_URL", entry)
 	_, stop := serve(t, "--port", "0", "--name", "gone", "--peers", entry)
-	eventually(t, "two nodes", func() bool { return execute(t.Context(), "", "call", "echos", "--node", "gone").status == exitOK })
+	testkit.Eventually(t, "two nodes", func() bool { return execute(t.Context(), "", "call", "echos", "--node", "gone").status == exitOK })
 	expect(t, exitNotExecuted, "Adding an access file to a secured cluster", "drain", "gone")
 	stop()
-	eventually(t, "the hint", func() bool { // until the connection closes, the node rejects the call itself
+	testkit.Eventually(t, "the hint", func() bool { // until the connection closes, the node rejects the call itself
 		return strings.Contains(execute(t.Context(), "", "call", "echo", "hi", "--node", "gone").err, "omit --node")
 	})
 	expect(t, exitOK, "left", suggested(t, `omit --node; mpreg (.*) lists`, "call", "echo", "hi", "--node", "gone"))

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // nodeProcess is mpreg serve in a process of its own.
@@ -36,7 +38,7 @@ func startProcess(t *testing.T, attributes *syscall.SysProcAttr, args ...string)
 
 func (n *nodeProcess) awaitLog(text string) {
 	n.t.Helper()
-	eventually(n.t, "the log contains "+text, func() bool { return strings.Contains(n.log.String(), text) })
+	testkit.Eventually(n.t, "the log contains "+text, func() bool { return strings.Contains(n.log.String(), text) })
 }
 
 func (n *nodeProcess) replaceWorkers() {
@@ -56,7 +58,7 @@ func TestReplacementFollowsSymbolicLink(t *testing.T) {
 		return filepath.Join(release, "started")
 	}
 	await := func(file string) {
-		eventually(t, "a process starts in "+file, func() bool { return os.Remove(file) == nil })
+		testkit.Eventually(t, "a process starts in "+file, func() bool { return os.Remove(file) == nil })
 	}
 	build(t)
 	first := deploy()
@@ -76,7 +78,7 @@ func TestServeReplacesOnSignal(t *testing.T) {
 	node := startProcess(t, nil, "--", "/bin/sh", "-c", script, dir)
 	key := filepath.Join(dir, "key")
 	awaitProcess := func() {
-		eventually(t, "a process starts", func() bool { return os.Rename(key, key+".taken") == nil })
+		testkit.Eventually(t, "a process starts", func() bool { return os.Rename(key, key+".taken") == nil })
 	}
 	for range 2 {
 		awaitProcess()
@@ -117,7 +119,7 @@ func TestServeAsInit(t *testing.T) {
 	if err := os.WriteFile(repaired, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the node's only children are its workers", func() bool {
+	testkit.Eventually(t, "the node's only children are its workers", func() bool {
 		return childrenOf(node.Process.Pid) == strings.Repeat("(cat)", 4)
 	})
 	if log := node.log.String(); strings.Count(log, `err="exit status 7"`) != strings.Count(log, "worker process exited") {

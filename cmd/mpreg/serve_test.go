@@ -42,7 +42,7 @@ func serve(t *testing.T, args ...string) (nodeURL string, stop func(await ...str
 			t.Errorf("after the URL came %q, %v", rest, err)
 		}
 		for _, text := range await {
-			eventually(t, "the log contains "+text, func() bool { return strings.Contains(log.String(), text) })
+			testkit.Eventually(t, "the log contains "+text, func() bool { return strings.Contains(log.String(), text) })
 		}
 		return <-ended, log.String()
 	}

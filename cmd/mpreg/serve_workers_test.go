@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestServeWorkers: the processes get their arguments unchanged and their functions get the locs. Each
@@ -19,7 +21,7 @@ func TestServeWorkers(t *testing.T) {
 	nodeURL, stop := serve(t, "--port", "0", "--workers", "2", "--worker-locs", "gpu, zone=a", "--",
 		"/bin/sh", "-c", script, dir, "--help", "-1", "a,b", "", "--", "'c'")
 	var keys []string
-	eventually(t, "two processes run", func() bool {
+	testkit.Eventually(t, "two processes run", func() bool {
 		keys, _ = filepath.Glob(filepath.Join(dir, "key*"))
 		return len(keys) == 2
 	})

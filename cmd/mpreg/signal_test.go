@@ -260,18 +260,18 @@ func TestKilledProcess(t *testing.T) {
 		_, err := client.With(mpreg.At("rows")).Call(t.Context(), "echo", 1)
 		return err
 	}
-	eventually(t, "three members", func() bool { return slices.Equal(alive(), []string{"first", "second", "third"}) })
+	testkit.Eventually(t, "three members", func() bool { return slices.Equal(alive(), []string{"first", "second", "third"}) })
 	if err := echo(); err != nil {
 		t.Errorf("at the third's resource: %v", err)
 	}
 
 	third.kill()
-	eventually(t, "the killed one is gone", func() bool { return slices.Equal(alive(), []string{"first", "second"}) })
-	eventually(t, "no node offers its resource", func() bool { return errors.Is(echo(), mpreg.NotFound) })
+	testkit.Eventually(t, "the killed one is gone", func() bool { return slices.Equal(alive(), []string{"first", "second"}) })
+	testkit.Eventually(t, "no node offers its resource", func() bool { return errors.Is(echo(), mpreg.NotFound) })
 
 	// No peer has its URL in the configuration, so it has to dial them.
 	start(t, binary, "--port="+port, "--name=third", "--resources=rows", peers)
-	eventually(t, "it is back", func() bool { return len(alive()) == 3 })
+	testkit.Eventually(t, "it is back", func() bool { return len(alive()) == 3 })
 	if err := echo(); err != nil {
 		t.Errorf("after its restart: %v", err)
 	}
@@ -281,7 +281,7 @@ func TestKilledProcess(t *testing.T) {
 	defer client.Close()
 	port = first.port(t)
 	first.kill()
-	eventually(t, "the first is gone", func() bool { return slices.Equal(alive(), []string{"second", "third"}) })
+	testkit.Eventually(t, "the first is gone", func() bool { return slices.Equal(alive(), []string{"second", "third"}) })
 	start(t, binary, "--port="+port, "--name=first")
-	eventually(t, "the first is dialed again", func() bool { return slices.Equal(alive(), []string{"second", "first", "third"}) })
+	testkit.Eventually(t, "the first is dialed again", func() bool { return slices.Equal(alive(), []string{"second", "first", "third"}) })
 }

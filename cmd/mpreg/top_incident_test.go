@@ -48,7 +48,7 @@ func runIncident(t *testing.T, fault func(ctx context.Context, node int, shard s
 			return append(file.Options(log), mpreg.WithLogger(log), mpreg.WithToken("nodes"))
 		}), mpregtest.Setup(func(node int, s *mpreg.Server) error {
 			search := func(ctx context.Context) error {
-				<-time.After(3 * time.Millisecond)
+				testkit.Pass(3 * time.Millisecond)
 				return fault(ctx, node, mpreg.InfoFromContext(ctx).Shard)
 			}
 			var shards []string
@@ -75,7 +75,7 @@ func runIncident(t *testing.T, fault func(ctx context.Context, node int, shard s
 				calls.Go(func() { _, _ = app.Do(ctx, r) })
 			}
 		})
-		<-time.After(8500 * time.Millisecond)
+		testkit.Pass(8500 * time.Millisecond)
 		test(incident{c, t})
 	})
 }
@@ -86,7 +86,7 @@ func (in incident) top(token, function string) *overview.Overview {
 	s := &survey.Survey{Client: in.Node(0).Client(mpreg.WithToken(token)), Function: function, Timeout: time.Second}
 	_, err := overview.Take(in.t.Context(), s)
 	must(in.t, err)
-	<-time.After(2 * time.Second)
+	testkit.Pass(2 * time.Second)
 	o, err := overview.Take(in.t.Context(), s)
 	must(in.t, err)
 	o.Sort("calls")
@@ -113,7 +113,7 @@ func TestTopShowsDeadShards(t *testing.T) {
 	runIncident(t, func(context.Context, int, string) error { return nil }, func(in incident) {
 		in.wantScreen(in.top("ops", ""), `5 alive · 64 calls/s, 0 errors/s .*\n\nNODE `)
 		in.Node(1).Kill()
-		<-time.After(20 * time.Second)
+		testkit.Pass(20 * time.Second)
 		const cause = `^  \| critical: search has no provider at shard=0, shard=1, shard=2 and 13 more\n  \|   Last provider: node-1 died \d+ s ago. 1\d calls/s fail.`
 		in.wantScreen(in.top("ops", ""), `64 calls/s, 16 errors/s`, cause, `^critical: Node node-1 is dead`)
 		in.wantScreen(in.top("monitor", "search"), cause, `^shard=0 +no provider +1.0 +1.0 `)
@@ -126,11 +126,11 @@ func TestTopShowsSlowShard(t *testing.T) {
 		var calls atomic.Int64
 		runIncident(t, func(_ context.Context, _ int, shard string) error {
 			if shard == slow && calls.Add(1) > 30 {
-				<-time.After(200 * time.Millisecond)
+				testkit.Pass(200 * time.Millisecond)
 			}
 			return nil
 		}, func(in incident) {
-			<-time.After(90 * time.Second)
+			testkit.Pass(90 * time.Second)
 			cause := `^warning: search is slower than before at ` + slow + ` on ` + node + `\n  Its median is 19\d ms, against 3.1 ms before.`
 			in.wantScreen(in.top("monitor", ""), cause)
 			in.wantScreen(in.top("monitor", "search"), cause, `OLDEST\n`+slow+` +`+node+` +1.0 +0 +197ms `)
@@ -172,7 +172,7 @@ func TestTopShowsHungFunction(t *testing.T) {
 		}
 		return nil
 	}, func(in incident) {
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		in.wantScreen(in.top("monitor", ""), `^warning: search may be hung at shard=5 on node-1\n  70 calls running, the oldest for 1 min.`)
 		in.wantScreen(in.top("monitor", "search"), `OLDEST\nshard=5 +node-1 +0 +0 +- +- +72 +\d\w+$`)
 	})
@@ -202,7 +202,7 @@ func TestRarelyCalledFunction(t *testing.T) {
 				t.Errorf("%s after %v: %+v", who, time.Since(start), list)
 			}
 		}
-		<-time.After(20 * time.Second)
+		testkit.Pass(20 * time.Second)
 		s := &survey.Survey{Client: client}
 		idle := 0
 		for i := range 12 {
@@ -214,7 +214,7 @@ func TestRarelyCalledFunction(t *testing.T) {
 			if i > 2 && o.Failed == 0 {
 				idle++
 			}
-			<-time.After(2 * time.Second)
+			testkit.Pass(2 * time.Second)
 		}
 		if idle == 0 {
 			t.Error("top's figures cover more than the last interval")
@@ -265,7 +265,7 @@ func TestDoctorJudgesByEarlierCalls(t *testing.T) {
 					_, _ = client.Call(t.Context(), "f", n)
 				}
 			})
-			<-time.After(time.Minute)
+			testkit.Pass(time.Minute)
 			list, err := observe(t.Context(), &survey.Survey{Client: client})
 			if err != nil || len(list) != want {
 				t.Errorf("one call in %d fails: got %+v, %v; want %d problems", every, list, err, want)
@@ -288,7 +288,7 @@ func TestDoctorDoesNotJudgeByTheFirstCalls(t *testing.T) {
 				_, _ = client.Call(t.Context(), "f", n)
 			}
 		})
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		list, err := observe(t.Context(), &survey.Survey{Client: client})
 		if err != nil || len(list) != 1 || list[0].Severity != "warning" {
 			t.Errorf("got %+v, %v; want a warning", list, err)

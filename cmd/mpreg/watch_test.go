@@ -86,11 +86,11 @@ func TestWatch(t *testing.T) {
 	go func() {
 		ended <- run(ctx, []string{"watch", "--url", url, "-i", "5ms", "-o", "json"}, stdio{in: strings.NewReader(""), out: &out, err: &problems})
 	}()
-	eventually(t, "the node that is here", func() bool { return out.has("here", "node-1") })
+	testkit.Eventually(t, "the node that is here", func() bool { return out.has("here", "node-1") })
 	_, stop := startWorker(t, url)
-	eventually(t, "a node and its function come", func() bool { return out.has("came", "worker") && out.has("came", "train") })
+	testkit.Eventually(t, "a node and its function come", func() bool { return out.has("came", "worker") && out.has("came", "train") })
 	stop()
-	eventually(t, "a node and its function go", func() bool { return out.has("gone", "worker") && out.has("gone", "train") })
+	testkit.Eventually(t, "a node and its function go", func() bool { return out.has("gone", "worker") && out.has("gone", "train") })
 	cancel()
 	if status := <-ended; status != exitOK || problems.text.Len() > 0 {
 		t.Errorf("status %d, and on standard error:\n%s", status, &problems.text)
@@ -112,16 +112,16 @@ func TestWatchThroughOutage(t *testing.T) {
 	go func() {
 		ended <- run(ctx, []string{"watch", "--url", url, "-i", "5ms", "-o", "json"}, stdio{in: strings.NewReader(""), out: &out, err: &problems})
 	}()
-	eventually(t, "the node that is here", func() bool { return out.has("here", "old") })
+	testkit.Eventually(t, "the node that is here", func() bool { return out.has("here", "old") })
 	stop()
 	warned := func(text string) int {
 		problems.mu.Lock()
 		defer problems.mu.Unlock()
 		return strings.Count(problems.text.String(), text)
 	}
-	eventually(t, "a warning", func() bool { return warned("no response, retrying") == 1 })
+	testkit.Eventually(t, "a warning", func() bool { return warned("no response, retrying") == 1 })
 	_, stop = serve(t, append(flags, "--name", "new")...)
-	eventually(t, "the next node", func() bool { return out.has("came", "new") && out.has("gone", "old") })
+	testkit.Eventually(t, "the next node", func() bool { return out.has("came", "new") && out.has("gone", "old") })
 	cancel()
 	if status := <-ended; status != exitOK || warned("no response, retrying") != 1 || warned("responding again") != 1 {
 		t.Errorf("status %d, and on standard error:\n%s", status, &problems.text)

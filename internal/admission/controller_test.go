@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func newController(slots int, bytes int64) *admission.Controller {
@@ -142,7 +143,7 @@ func TestCloseWaitsForTasks(t *testing.T) {
 		done := make(chan struct{}, 3)
 		for range 3 {
 			c.Go(task(func() {
-				<-time.After(time.Second)
+				testkit.Pass(time.Second)
 				done <- struct{}{}
 			}))
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestNewSemaphore(t *testing.T) {
@@ -178,7 +179,7 @@ func TestSemaphoreReleaseAtDeadline(t *testing.T) {
 					t.Errorf("the next call: %v", err)
 				}
 			})
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			sem.Release()
 			both.Wait()
 			cancel()

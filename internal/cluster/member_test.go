@@ -6,11 +6,11 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -87,7 +87,7 @@ func TestReferralsAreLimitedAndBatched(t *testing.T) {
 			c.referrals.update()
 		}
 		c.table.mu.Unlock()
-		<-time.After(2 * referralDelay)
+		testkit.Pass(2 * referralDelay)
 		if n, sent := len(c.Referrals()), network.referrals.Load(); n != maxReferrals || sent != 1 {
 			t.Errorf("sent %d referrals %d times, want %d once", n, sent, maxReferrals)
 		}

@@ -5,9 +5,9 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // Released clients move to the first referral that responds.
@@ -22,7 +22,7 @@ func TestEachClientGetsItsOwnReferrals(t *testing.T) {
 			}
 			c.referrals.update()
 			c.table.mu.Unlock()
-			<-time.After(2 * referralDelay)
+			testkit.Pass(2 * referralDelay)
 
 			first := make(map[string]bool)
 			for range 2000 {

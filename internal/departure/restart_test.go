@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -37,7 +38,7 @@ func TestRestartReachesPeers(t *testing.T) {
 
 		exited, never := time.Now(), time.Time{}
 		announce(&registry.Restart{Since: exited, Offers: map[string][][]string{"f": {{"a"}}, "g": {nil}}})
-		<-time.After(2 * reportTTL)
+		testkit.Pass(2 * reportTTL)
 		joiner := follow(origin.RebuildList())
 		for _, c := range []*Record{peer, joiner} {
 			want(c, exited, "f", "", "a", "gpu")

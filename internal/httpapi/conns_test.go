@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestConnTrackerEvictsOldest(t *testing.T) {
@@ -17,7 +19,7 @@ func TestConnTrackerEvictsOldest(t *testing.T) {
 		conns := make([]net.TCPConn, maxIdleConns+4)
 		track := func(i int, state http.ConnState, want net.Conn) {
 			t.Helper()
-			<-time.After(time.Millisecond)
+			testkit.Pass(time.Millisecond)
 			if got := tracker.track(&conns[i], state); got != want {
 				t.Fatalf("connection %d became %v: evicted %p, want %p", i, state, got, want)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var errRefused = errors.New("refused")
@@ -112,7 +113,7 @@ func TestDialerIsLazy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork(t, "ws://a")
 		d := n.dialer("ws://a")
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		if got := n.count(); got != 0 {
 			t.Fatalf("%d dials before the first call", got)
 		}
@@ -174,7 +175,7 @@ func TestDialerMovesOn(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			<-time.After(time.Minute)
+			testkit.Pass(time.Minute)
 			n.set(n.down, "ws://a", aIsDown)
 			n.set(n.down, "ws://c", true)
 			l.Abort(nil)
@@ -188,7 +189,7 @@ func TestDialerMovesOn(t *testing.T) {
 			if l, err := d.Link(t.Context()); err == nil {
 				l.Abort(nil)
 			}
-			<-time.After(10 * time.Millisecond)
+			testkit.Pass(10 * time.Millisecond)
 		}
 		if got := n.count(); got > 300 {
 			t.Errorf("%d dials in 5 minutes", got)
@@ -264,7 +265,7 @@ func TestDialerFailsFast(t *testing.T) {
 				t.Fatalf("Link took %v to fail", d)
 			}
 			failed++
-			<-time.After(100 * time.Millisecond)
+			testkit.Pass(100 * time.Millisecond)
 		}
 		// After a few attempts the mean delay is 5 s, so there are far fewer attempts
 		// than calls.
@@ -296,7 +297,7 @@ func TestDialerDelays(t *testing.T) {
 			t.Errorf("Ready: %v, want the deadline and the last error", err)
 		}
 		for len(attempts) < 20 {
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 		}
 		if err := d.Close(); err != nil {
 			t.Error(err)
@@ -323,7 +324,7 @@ func TestDialerReconnects(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		lost := time.Now()
 		first.Abort(errors.New("cable cut"))
 		second, err := d.Link(t.Context())
@@ -336,9 +337,9 @@ func TestDialerReconnects(t *testing.T) {
 		}
 
 		// Without a call the Dialer comes back by itself, within the first delay.
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		second.Abort(nil)
-		<-time.After(250 * time.Millisecond)
+		testkit.Pass(250 * time.Millisecond)
 		synctest.Wait()
 		if got := n.count(); got != 3 {
 			t.Errorf("%d dials, want 3", got)
@@ -355,7 +356,7 @@ func TestDialerFlapping(t *testing.T) {
 			if l, err := d.Link(t.Context()); err == nil {
 				l.Abort(nil)
 			}
-			<-time.After(10 * time.Millisecond)
+			testkit.Pass(10 * time.Millisecond)
 		}
 		// The mean delay is 5 s; more than 150 attempts in 5 min are all but impossible.
 		if got := n.count(); got < 20 || got > 150 {
@@ -468,7 +469,7 @@ func TestDialerClose(t *testing.T) {
 				if err := d.Close(); err != nil {
 					t.Errorf("second Close: %v", err)
 				}
-				<-time.After(time.Minute)
+				testkit.Pass(time.Minute)
 				if got := n.count(); got != dials {
 					t.Errorf("%d dials after Close", got-dials)
 				}

@@ -15,6 +15,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // task is a Task that is a function.
@@ -218,7 +219,7 @@ func testResponseBatches(t *testing.T, batches []int) {
 	serve(t, server, handler(func(_ link.Kind, data []byte) {
 		server.RunInline(task(func() {
 			server.Watch()
-			<-time.After(time.Nanosecond) // a pipe is written by a goroutine, which must not fall behind
+			testkit.Pass(time.Nanosecond) // a pipe is written by a goroutine, which must not fall behind
 			if err := server.SendParts(t.Context(), [][]byte{data[:1], data[1:]}, link.SendOptions{Reader: server}, nil); err != nil {
 				t.Error(err)
 			}
@@ -316,7 +317,7 @@ func TestBlockedTaskDelayIsBounded(t *testing.T) {
 				if took := (<-responded).Sub(start); took > 2*time.Millisecond {
 					t.Errorf("%v after the last call: the neighbour waited %v", since, took)
 				}
-				<-time.After(since)
+				testkit.Pass(since)
 			}
 			close(release)
 			tasks.Wait()

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestOrder sends any sequence of messages both ways: the same messages arrive in the
@@ -379,12 +380,12 @@ func TestLastReceived(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
 		box := newInbox()
 		serve(t, server, box)
-		<-time.After(5 * time.Second)
+		testkit.Pass(5 * time.Second)
 		if err := peer.WriteMessage(websocket.TextMessage, []byte("here")); err != nil {
 			t.Fatal(err)
 		}
 		box.next(t)
-		<-time.After(3 * time.Second)
+		testkit.Pass(3 * time.Second)
 		if got := time.Since(server.LastReceived()); got != 3*time.Second {
 			t.Errorf("last heard %v ago, want 3s", got)
 		}

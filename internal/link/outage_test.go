@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestDialerComesBackToAHealthyServer checks that a healthy or stable link resets the
@@ -18,7 +19,7 @@ import (
 func TestDialerComesBackToAHealthyServer(t *testing.T) {
 	for name, use := range map[string]func(*link.Link){
 		"healthy": func(l *link.Link) { l.MarkHealthy() },
-		"idle":    func(*link.Link) { <-time.After(time.Second) },
+		"idle":    func(*link.Link) { testkit.Pass(time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -70,7 +71,7 @@ func TestDialerSurvivesShortOutage(t *testing.T) {
 			if lost := d.LostAt(); !lost.Equal(time.Now()) {
 				t.Errorf("lost at %v, want now, %v", lost, time.Now())
 			}
-			<-time.After(link.OutageGrace - time.Second)
+			testkit.Pass(link.OutageGrace - time.Second)
 			n.set(n.down, "ws://a", false)
 			up := time.Now()
 			if l, err = d.Next(t.Context(), l); err != nil {

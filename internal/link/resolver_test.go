@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // fakeDNS responds after a delay, like a resolver whose first nameserver is down.
@@ -71,7 +72,7 @@ func TestResolverOutlastsItsCaller(t *testing.T) {
 		if got, err := n.Resolve(t.Context(), "db"); err != nil || got[0] != "10.0.0.1" || time.Since(start) != link.Stagger {
 			t.Errorf("got %v, %v after %v, want the last address after %v", got, err, time.Since(start), link.Stagger)
 		}
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		if got, err := n.Resolve(t.Context(), "db"); err != nil || got[0] != "10.0.0.2" {
 			t.Errorf("got %v, %v, want the address that was found meanwhile", got, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // serveInline serves l with tasks that call work and then echo their message.
@@ -37,7 +38,7 @@ func TestWatchdogRunsOnlyOnBusyLinks(t *testing.T) {
 			runs  bool
 		}{{5 * time.Millisecond, false}, {300 * time.Microsecond, true}, {1100 * time.Microsecond, false}, {900 * time.Microsecond, true}} {
 			for range 20 {
-				<-time.After(phase.pause)
+				testkit.Pass(phase.pause)
 				check(t, client.Send(t.Context(), link.Text, []byte("call"), nil))
 				box.next(t)
 				synctest.Wait()
@@ -46,7 +47,7 @@ func TestWatchdogRunsOnlyOnBusyLinks(t *testing.T) {
 				}
 			}
 		}
-		<-time.After(2 * time.Millisecond)
+		testkit.Pass(2 * time.Millisecond)
 		synctest.Wait()
 		if server.WatchdogRuns() {
 			t.Error("the watchdog runs on an idle link")
@@ -76,7 +77,7 @@ func TestSpinningTaskLosesTheReadLoop(t *testing.T) {
 			check(t, client.Send(t.Context(), link.Text, []byte("call"), nil))
 			box.next(t)
 		}
-		<-time.After(pause)
+		testkit.Delay(pause)
 		spinning.Store(true)
 		check(t, client.Send(t.Context(), link.Text, []byte("spin"), nil))
 		check(t, client.Send(t.Context(), link.Text, []byte("stop"), nil))

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // Untrusted keys cannot crowd out trusted ones, and keys beyond the limit share one line.
@@ -18,7 +20,7 @@ func TestThrottle(t *testing.T) {
 						lines++
 					}
 				}
-				<-time.After(time.Millisecond)
+				testkit.Pass(time.Millisecond)
 			}
 			return lines
 		}
@@ -31,7 +33,7 @@ func TestThrottle(t *testing.T) {
 		if s.AllowUntrusted("trusted") || s.Allow("untrusted 0") {
 			t.Error("a key that was logged as one kind is logged again as the other")
 		}
-		<-time.After(repeatAfter + time.Second)
+		testkit.Pass(repeatAfter + time.Second)
 		if n := hour(); n != maxKeys+1 {
 			t.Errorf("an hour later there are %d untrusted lines", n)
 		}

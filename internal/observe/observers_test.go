@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/observe"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestSnapshotIsImmutable(t *testing.T) {
@@ -43,7 +44,7 @@ func TestRecordingFollowsReads(t *testing.T) {
 		for i := range 101 {
 			finish(strconv.Itoa(i), 100*time.Millisecond)
 		}
-		<-time.After(61 * time.Second)
+		testkit.Pass(61 * time.Second)
 		finish("too fast to record", 99*time.Millisecond)
 		if o.Snapshot().Wants(hook.RequestEnded) {
 			t.Error("recording is on a minute after the last read")

@@ -12,6 +12,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // logText collects the text that was logged since it was last read.
@@ -49,7 +51,7 @@ func newTestWatchdog() (w *Watchdog, log *logText) {
 
 // advance moves the fake clock and waits for the timers that fire.
 func advance(d time.Duration) {
-	<-time.After(d)
+	testkit.Pass(d)
 	synctest.Wait()
 }
 
@@ -171,7 +173,7 @@ func TestWatchdogConcurrentCalls(t *testing.T) {
 		for range 100 {
 			calls.Go(func() {
 				returned := w.Watch("f", "r")
-				<-time.After(5 * time.Second)
+				testkit.Pass(5 * time.Second)
 				returned()
 			})
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -47,7 +48,7 @@ func TestCacheEviction(t *testing.T) {
 		check("abacab", "abcb")
 		s.Release(wire.Token{'a'})
 		check("ab", "a")
-		<-time.After(LeaseTTL + 1)
+		testkit.Pass(LeaseTTL + 1)
 		check("ab", "ab")
 		s.Hold(text(10), LeaseTTL, "") // takes the memory of the older entry
 		check("ba", "a")
@@ -95,7 +96,7 @@ func TestWaiterDoesNotInheritTimeout(t *testing.T) {
 		defer wg.Wait()
 		wg.Go(func() {
 			_, _, _, _ = s.ReadRemote(t.Context(), wire.Token{'a'}, nil, func() (codec.Value, bool, int64, error) {
-				<-time.After(time.Second)
+				testkit.Pass(time.Second)
 				return codec.Value{}, false, 0, rpcerr.New(rpcerr.DeadlineExceeded, rpcerr.ExecutedNo, "too late")
 			})
 		})

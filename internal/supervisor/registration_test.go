@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestRegistrationComplete checks how long after its last HELLO a new process takes over.
@@ -14,7 +16,7 @@ func TestRegistrationComplete(t *testing.T) {
 	}
 	history := func(hellos []hello) (r registration) {
 		for _, h := range hellos {
-			<-time.After(h.after)
+			testkit.Pass(h.after)
 			r.record(h.offers)
 		}
 		return r
@@ -38,7 +40,7 @@ func TestRegistrationComplete(t *testing.T) {
 			next := history(test.next)
 			start := time.Now()
 			for !next.complete(old, test.lacking) && time.Since(start) < never {
-				<-time.After(time.Second)
+				testkit.Pass(time.Second)
 			}
 			if got := time.Since(start); got != test.want {
 				t.Errorf("%s: got %v, want %v", name, got, test.want)

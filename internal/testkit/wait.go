@@ -13,9 +13,15 @@ const Patience = time.Minute
 // Eventually waits for a condition that other goroutines make true.
 func Eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), Patience)
+	Poll(t, what, time.Millisecond, Patience, ok)
+}
+
+// Poll is [Eventually] for a condition that is expensive to check, or that takes longer than [Patience] to hold.
+func Poll(t testing.TB, what string, interval, timeout time.Duration, ok func() bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	tick := time.NewTicker(time.Millisecond)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for !ok() {
 		select {
@@ -65,6 +71,13 @@ func Pass(d time.Duration) {
 	if !inBubble() {
 		panic("testkit.Pass outside a synctest bubble: wait for a condition instead")
 	}
+	Delay(d)
+}
+
+// Delay sleeps, also outside a synctest bubble. It shapes the workload of a test that needs real processes or sockets:
+// the duration of a function, the pause between two calls, or the latency of a network. Never use it to wait for
+// something to happen, because a busy machine makes any delay too short. [Eventually] does that.
+func Delay(d time.Duration) {
 	<-time.After(d)
 }
 

@@ -11,14 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/textfile"
 )
 
 // modTime is fixed so that tests do not depend on the file system's clock resolution.
 var modTime = time.Unix(1_700_000_000, 0)
-
-// advance moves the fake clock of a synctest bubble forward.
-func advance(d time.Duration) { <-time.After(d) }
 
 func writeFile(t *testing.T, name, content string, modified time.Time) {
 	t.Helper()
@@ -90,7 +88,7 @@ func TestSourceReloadsOnChange(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFixture(t)
-				advance(time.Second)
+				testkit.Pass(time.Second)
 				f.check(t, "old", 1) // unchanged files are not reloaded
 				if tt.replace {
 					writeFile(t, f.name+".tmp", tt.content, tt.modified)
@@ -98,9 +96,9 @@ func TestSourceReloadsOnChange(t *testing.T) {
 				} else {
 					writeFile(t, f.name, tt.content, tt.modified)
 				}
-				advance(time.Second - time.Nanosecond)
+				testkit.Pass(time.Second - time.Nanosecond)
 				f.check(t, "old", 1)
-				advance(time.Nanosecond)
+				testkit.Pass(time.Nanosecond)
 				f.check(t, tt.content, 2)
 			})
 		})
@@ -112,14 +110,14 @@ func TestSourceKeepsValueIfReloadFails(t *testing.T) {
 		f := newFixture(t)
 		must(t, os.Remove(f.name))
 		for i := range 3 {
-			advance(time.Second)
+			testkit.Pass(time.Second)
 			f.check(t, "old", 2+i)
 		}
 		if n := strings.Count(f.log.String(), "level=WARN"); n != 1 {
 			t.Errorf("got %d warnings, want 1:\n%s", n, &f.log)
 		}
 		writeFile(t, f.name, "new", modTime)
-		advance(time.Second)
+		testkit.Pass(time.Second)
 		f.check(t, "new", 5)
 	})
 }
@@ -130,13 +128,13 @@ func TestSourceRetriesUnchangedFiles(t *testing.T) {
 		writeFile(t, f.name, "longer", modTime)
 		for i, err := range []error{fs.ErrPermission, fs.ErrPermission, fs.ErrInvalid, fs.ErrInvalid} {
 			f.err = err
-			advance(time.Second)
+			testkit.Pass(time.Second)
 			f.check(t, "old", 2+i)
 			f.check(t, "old", 2+i) // at most one attempt per second
 		}
 		f.err = nil
 		for range 2 {
-			advance(time.Second)
+			testkit.Pass(time.Second)
 			f.check(t, "longer", 6)
 		}
 		if log := f.log.String(); strings.Count(log, "level=WARN") != 2 || strings.Count(log, "level=INFO") != 1 {
@@ -153,10 +151,10 @@ func TestSourceFollowsSymlink(t *testing.T) {
 			t.Skip(err)
 		}
 		must(t, os.Rename(f.name+".tmp", f.name))
-		advance(time.Second)
+		testkit.Pass(time.Second)
 		f.check(t, "old", 2)
 		writeFile(t, f.name+".v2", "new", modTime)
-		advance(time.Second)
+		testkit.Pass(time.Second)
 		f.check(t, "new", 3)
 	})
 }
@@ -166,7 +164,7 @@ func TestSourceDoesNotBlockDuringReload(t *testing.T) {
 		f := newFixture(t)
 		f.block = make(chan struct{})
 		writeFile(t, f.name, "longer", modTime)
-		advance(time.Second)
+		testkit.Pass(time.Second)
 		go f.check(t, "longer", 2)
 		synctest.Wait()
 		f.check(t, "old", 2)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -29,7 +30,7 @@ func TestSuccession(t *testing.T) {
 		}
 		after := func(d time.Duration, event string, want ...string) {
 			t.Helper()
-			<-time.After(d)
+			testkit.Pass(d)
 			synctest.Wait()
 			var got []string
 			if restart := r.Restart(); restart != nil {

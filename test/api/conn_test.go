@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -20,7 +21,7 @@ func silentCluster(t *testing.T, nodes int, options ...mpregtest.Option) *mpregt
 			return []mpreg.ServerOption{mpreg.WithLogger(slog.New(slog.DiscardHandler))}
 		}),
 		mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-			return s.Register("slow", func() { <-time.After(5 * time.Second) })
+			return s.Register("slow", func() { testkit.Pass(5 * time.Second) })
 		}))...)
 }
 
@@ -32,7 +33,7 @@ func untilAnswered(t *testing.T, client *mpreg.Client, pause time.Duration) time
 		if _, err := client.With(mpreg.Timeout(50*time.Millisecond)).Call(t.Context(), "echo", 1); err == nil {
 			return time.Since(begun)
 		}
-		<-time.After(pause)
+		testkit.Pass(pause)
 	}
 }
 
@@ -138,7 +139,7 @@ func TestClientLeavesFullNode(t *testing.T) {
 				}
 			}),
 			mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-				return s.Register("slow", func() { <-time.After(5 * time.Second) })
+				return s.Register("slow", func() { testkit.Pass(5 * time.Second) })
 			}))
 		other, lone, client := c.ClientOf([]int{0}), c.ClientOf([]int{0}), c.ClientOf([]int{0, 1})
 		for _, client := range []*mpreg.Client{other, lone, client} {
@@ -146,13 +147,13 @@ func TestClientLeavesFullNode(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		done := make(chan error, 1)
 		go func() {
 			_, err := other.Call(t.Context(), "slow")
 			done <- err
 		}()
-		<-time.After(time.Second)
+		testkit.Pass(time.Second)
 		if _, err := lone.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.ResourceExhausted) {
 			t.Errorf("a client that knows no other node: %v, want %v", err, mpreg.ResourceExhausted)
 		}
@@ -190,11 +191,11 @@ func TestWaitForRouteOutlastsRestarts(t *testing.T) {
 			})
 		}
 		for _, away := range []time.Duration{0, time.Second, time.Minute} {
-			<-time.After(100 * time.Millisecond)
+			testkit.Pass(100 * time.Millisecond)
 			if err := c.Node(0).Stop(); err != nil {
 				t.Error(err)
 			}
-			<-time.After(away)
+			testkit.Pass(away)
 			c.Node(0).Restart()
 		}
 		close(over)

@@ -90,7 +90,7 @@ func TestExpiryInGo(t *testing.T) {
 			return []mpreg.ServerOption{mpreg.WithToken("node"), mpreg.WithAuthenticator(forAnHour)}
 		}),
 			mpregtest.Setup(func(i int, s *mpreg.Server) error {
-				return s.Register("wait", func(d time.Duration) time.Duration { <-time.After(d); return d }, s.Name())
+				return s.Register("wait", func(d time.Duration) time.Duration { testkit.Pass(d); return d }, s.Name())
 			}))
 		near, far := cluster.Node(0), cluster.Node(1)
 		client := near.Client(mpreg.WithToken("client"))

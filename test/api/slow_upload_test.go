@@ -61,7 +61,7 @@ func (b *bottleneck) carry(to, from net.Conn) {
 		}
 	}()
 	for p := range packets {
-		<-time.After(time.Duration(len(p)) * time.Second / time.Duration(b.rate))
+		testkit.Pass(time.Duration(len(p)) * time.Second / time.Duration(b.rate))
 		if !b.frozen.Load() {
 			_, _ = to.Write(p)
 		}
@@ -130,9 +130,9 @@ func TestFreezeDuringSlowUpload(t *testing.T) {
 			_, err := client.Call(t.Context(), "a.size", make([]byte, 2<<20))
 			ended <- err
 		}()
-		<-time.After(10 * time.Second)
+		testkit.Pass(10 * time.Second)
 		b.frozen.Store(true)
-		<-time.After(4 * time.Second)
+		testkit.Pass(4 * time.Second)
 		if b.dials.Load() == 1 {
 			t.Error("the client has not looked for another node 4 s after its node froze")
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -112,11 +113,11 @@ func TestDrainUnderLoad(t *testing.T) {
 				for i := range 3 {
 					l.begin(t.Context(), fmt.Sprint("client", i), c.ClientOf([]int{i, (i + 1) % 3, (i + 2) % 3}), 4)
 				}
-				<-time.After(2 * time.Second)
+				testkit.Pass(2 * time.Second)
 				if err := c.Node(drained).Stop(); err != nil {
 					t.Errorf("the drain: %v", err)
 				}
-				<-time.After(2 * time.Second)
+				testkit.Pass(2 * time.Second)
 				l.end(t)
 			})
 		})
@@ -138,7 +139,7 @@ func TestRollingUpdate(t *testing.T) {
 			}
 			n.Restart()
 			c.WaitConverged()
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 		}
 		l.end(t)
 	})
@@ -170,7 +171,7 @@ func TestHardDeadline(t *testing.T) {
 			"through another":   slow("through another", c.Node(0).Client()),
 			"of another node's": slow("of another node's", c.Node(2).Server().Client()),
 		}
-		<-time.After(time.Second)
+		testkit.Pass(time.Second)
 		start := time.Now()
 		stopped := make(chan error, 1)
 		go func() { stopped <- c.Node(1).Stop() }()
@@ -192,6 +193,6 @@ func TestHardDeadline(t *testing.T) {
 		if took := time.Since(start); took > drain+time.Second {
 			t.Errorf("the drain took %v", took)
 		}
-		<-time.After(longer) // stubborn functions outlive the node, but not the test
+		testkit.Pass(longer) // stubborn functions outlive the node, but not the test
 	})
 }

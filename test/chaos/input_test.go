@@ -73,20 +73,20 @@ func (s *scenario) runUploads(t *testing.T, outcomes map[string]int) {
 	var calling sync.WaitGroup
 	for _, u := range uploads {
 		calling.Go(func() {
-			<-time.After(u.at)
+			testkit.Pass(u.at)
 			u.do(t.Context(), s.clients[u.client].get())
 		})
 	}
 	inject := &injector{scenario: s, cluster: c, down: make(map[int]bool), count: make(map[string]int)}
 	for _, f := range s.faults {
 		if f.affectsUploads(s) {
-			<-time.After(time.Until(start.Add(f.at)))
+			testkit.Pass(time.Until(start.Add(f.at)))
 			if inject.strike(f) {
 				t.Logf("%v: %v", f.at, f)
 			}
 		}
 	}
-	<-time.After(time.Until(start.Add(s.lasts)))
+	testkit.Pass(time.Until(start.Add(s.lasts)))
 	inject.clearFaults()
 	testkit.Within(t, "the uploads end", testkit.Later(func() (any, error) { calling.Wait(); return nil, nil }))
 	c.WaitConverged()

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -50,7 +51,7 @@ func (o *operator) run() {
 	o.traffic.wait()
 }
 
-func (o *operator) pause(d time.Duration) { <-time.After(d) }
+func (o *operator) pause(d time.Duration) { testkit.Pass(d) }
 
 // trips returns the time of n round trips.
 func (d *deployment) trips(n int) time.Duration { return time.Duration(2*n) * d.latency }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -43,7 +44,7 @@ func runPages(t *testing.T, r *rand.Rand) {
 			search := func(ctx context.Context, page string, takes time.Duration) string {
 				shard := slices.Max(mpreg.InfoFromContext(ctx).Locs)
 				defer l.begin(page+" "+shard, s.Name())()
-				<-time.After(takes) // whatever the context says
+				testkit.Pass(takes) // whatever the context says
 				return page + " " + shard
 			}
 			for copies := range 2 { // each shard is at two nodes or more
@@ -64,25 +65,25 @@ func runPages(t *testing.T, r *rand.Rand) {
 	for i := range 200 {
 		at, takes, fails := time.Duration(i)*100*time.Millisecond, time.Duration(r.Int64N(int64(pagePart+pagePart/10))), r.IntN(4) == 0
 		pages.Go(func() {
-			<-time.After(at)
+			testkit.Pass(at)
 			checkPage(t, client, l, fmt.Sprint("page-", i), takes, fails)
 		})
 	}
 	for range 5 {
-		<-time.After(3 * time.Second)
+		testkit.Pass(3 * time.Second)
 		switch victim := 1 + r.IntN(pageNodes-1); r.IntN(2) {
 		case 0:
 			c.Node(victim).Kill()
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			c.Node(victim).Restart()
 		default:
 			c.Partition([]int{victim})
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			c.Heal()
 		}
 	}
 	pages.Wait()
-	<-time.After(time.Minute) // a call that its page has given up on may still arrive
+	testkit.Pass(time.Minute) // a call that its page has given up on may still arrive
 	for _, repeat := range l.repeats() {
 		t.Error(repeat)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -50,22 +51,22 @@ func (s *scenario) run(t *testing.T, sum *tally) {
 	var calling sync.WaitGroup
 	for _, call := range s.calls {
 		calling.Go(func() {
-			<-time.After(call.at)
+			testkit.Pass(call.at)
 			s.clients[call.client].do(t.Context(), call)
 			if s.steady() {
-				<-time.After(promptly)
+				testkit.Pass(promptly)
 				call.ceased(l)
 			}
 		})
 	}
 	inject := &injector{scenario: s, cluster: c, ledger: l, workers: workers, down: make(map[int]bool), count: make(map[string]int)}
 	for _, f := range s.faults {
-		<-time.After(time.Until(start.Add(f.at)))
+		testkit.Pass(time.Until(start.Add(f.at)))
 		if inject.strike(f) {
 			t.Logf("%v: %v", f.at, f)
 		}
 	}
-	<-time.After(time.Until(start.Add(s.lasts)))
+	testkit.Pass(time.Until(start.Add(s.lasts)))
 	inject.clearFaults()
 	sum.scenarios, sum.faults, sum.wrong = 1, inject.count, make(map[string]int)
 	s.await(t, &calling, sum)
@@ -137,6 +138,7 @@ const patience = time.Minute
 // when its patience is at an end. Each client is that of one node.
 func restless(t *testing.T, nodes []*mpreg.Client, l *ledger) []string {
 	start := time.Now()
+	poll := time.Tick(100 * time.Millisecond)
 	for {
 		left := l.busy()
 		for i, client := range nodes {
@@ -155,7 +157,7 @@ func restless(t *testing.T, nodes []*mpreg.Client, l *ledger) []string {
 		if len(left) == 0 || time.Since(start) > patience {
 			return left
 		}
-		<-time.After(100 * time.Millisecond)
+		<-poll
 	}
 }
 

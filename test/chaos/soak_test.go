@@ -87,7 +87,7 @@ func (s *runningSoak) round(round int, lasts time.Duration) tally {
 					c.graph = newGraph(r, c.id, "single", s.functions, soakNodes)
 					w := &c.graph.commands[0].work
 					w.Takes, w.Inner = 0, 0
-					<-time.After(10 * time.Millisecond)
+					testkit.Delay(10 * time.Millisecond)
 				}
 				s.clients[c.client].do(s.t.Context(), c)
 				calls[i] = append(calls[i], c)
@@ -130,7 +130,7 @@ func (s *runningSoak) round(round int, lasts time.Duration) tally {
 // from round to round.
 func (s *runningSoak) strike(r *rand.Rand, end time.Time) map[string]int {
 	count := make(map[string]int)
-	pause := func() { <-time.After(time.Duration(r.Int64N(int64(3 * time.Second)))) }
+	pause := func() { testkit.Delay(time.Duration(r.Int64N(int64(3 * time.Second)))) }
 	for time.Now().Before(end) {
 		node, kind := r.IntN(soakNodes), []string{"kill", "kill", "drain", "freeze"}[r.IntN(4)]
 		if node == 0 {

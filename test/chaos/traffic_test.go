@@ -91,7 +91,7 @@ func (tr *traffic) send(c *call, delay time.Duration, node int) {
 	}
 	tr.probes = append(tr.probes, p)
 	tr.running.Go(func() {
-		<-time.After(delay)
+		testkit.Pass(delay)
 		c.at = tr.timeline.now()
 		switch p.transport {
 		case byClient:

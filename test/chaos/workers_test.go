@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 const (
@@ -107,7 +108,7 @@ func (ws *workers) await(t *testing.T) {
 	start := time.Now()
 	for _, node := range slices.Sorted(maps.Keys(ws.byNode)) {
 		for i, w := range ws.byNode[node] {
-			for ws.start(node, i); !w.offering.Load(); <-time.After(10 * time.Millisecond) {
+			for ws.start(node, i); !w.offering.Load(); testkit.Pass(10 * time.Millisecond) {
 				if time.Since(start) > patience {
 					t.Fatalf("worker %d of %s cannot offer its functions", i, nodeName(node))
 				}

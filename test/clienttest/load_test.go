@@ -133,7 +133,7 @@ func (l *load) startNode(cfg mpreg.Config) (_ *mpreg.Server, stop func() error) 
 	s := nodetest.NewServer(l.t, cfg)
 	testkit.Must(l.t, s.Register("on_node", func(id string) string {
 		l.record(id + " ran")
-		<-time.After(5 * time.Millisecond) // keeps calls in flight
+		testkit.Delay(5 * time.Millisecond) // keeps calls in flight
 		return id
 	}))
 	return s, nodetest.Run(l.t, s)

@@ -145,7 +145,7 @@ func TestSecuredChainAfterSlowCommand(t *testing.T) {
 		c := newSecuredRig(t, "", "call = ['*']")
 		c.provide(1, "a c", nil)
 		c.provide(1, "b", func(ctx context.Context, s string) (string, error) {
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			return largeStep(ctx, s)
 		})
 		c.wantResult(text(lostResultSize)() + "c")

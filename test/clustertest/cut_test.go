@@ -89,7 +89,7 @@ func TestCutConnectionKeepsOtherCalls(t *testing.T) {
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			c := mpregtest.NewCluster(t, test.nodes, mpregtest.Latency(time.Millisecond))
-			c.Node(1).Server().MustRegister("f", mpreg.Func(func() { <-time.After(time.Second) }, test.options...))
+			c.Node(1).Server().MustRegister("f", mpreg.Func(func() { testkit.Pass(time.Second) }, test.options...))
 			c.WaitConverged()
 			done := testkit.Later(func() (mpreg.Value, error) { return c.Node(0).Server().Client().Call(t.Context(), "f") })
 			testkit.Pass(100 * time.Millisecond)
@@ -132,7 +132,7 @@ func TestRetryOnNodeThatWasBusy(t *testing.T) {
 			}
 			return s.Register("f", mpreg.Func(func(seconds int) {
 				started <- i
-				<-time.After(time.Duration(seconds) * time.Second)
+				testkit.Pass(time.Duration(seconds) * time.Second)
 			}, mpreg.Idempotent(), mpreg.MaxConcurrent(1), mpreg.MaxQueued(-1)))
 		}))
 		call := func(via, seconds int) <-chan testkit.Outcome[mpreg.Value] {

@@ -21,7 +21,7 @@ func TestClientOutlivesDrains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ran atomic.Int64
 		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-			return s.Register("work", func() { ran.Add(1); <-time.After(50 * time.Millisecond) })
+			return s.Register("work", func() { ran.Add(1); testkit.Pass(50 * time.Millisecond) })
 		}))
 		c.WaitConverged()
 		client := c.ClientOf([]int{0, 1})

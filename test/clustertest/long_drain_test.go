@@ -48,7 +48,7 @@ func TestCallAllOfDrainingFunctionIncludesItsNode(t *testing.T) {
 			c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("part", func() {}) }))
 			s := c.Node(0).Server()
 			s.MustRegister("count", func(ctx context.Context) (n int, _ error) {
-				<-time.After(2 * time.Second)
+				testkit.Pass(2 * time.Second)
 				for _, client := range []*mpreg.Client{mpreg.FromContext(ctx), s.Client()} {
 					for _, err := range client.With(options...).CallAll(ctx, "part") {
 						if err != nil {

@@ -119,7 +119,7 @@ func TestRelayedCallsWithMixedOutcomes(t *testing.T) {
 		c := mpregtest.NewCluster(t, 3, onRemoteNodes("half", func(n int) (int, error) {
 			switch {
 			case n%7 == 0:
-				<-time.After(time.Duration(n%5) * 20 * time.Millisecond)
+				testkit.Pass(time.Duration(n%5) * 20 * time.Millisecond)
 			case n%2 == 1:
 				return 0, errors.New("odd")
 			}
@@ -145,7 +145,7 @@ func TestRelayedCallsWithMixedOutcomes(t *testing.T) {
 				}
 			})
 		}
-		<-time.After(time.Second)
+		testkit.Pass(time.Second)
 		c.Node(1).Kill()
 		group.Wait()
 		synctest.Wait()

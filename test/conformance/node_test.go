@@ -132,9 +132,9 @@ func (n *network) track(conn net.Conn, err error) (net.Conn, error) {
 // pause holds back everything that the node receives for d, and then lets it catch up. The network must be pausable.
 func (n *network) pause(d time.Duration) {
 	n.paused.Lock()
-	time.Sleep(d) //nolint:forbidigo // the duration is the fault, and the callers are other processes
+	testkit.Delay(d)
 	n.paused.Unlock()
-	time.Sleep(d / 8) //nolint:forbidigo // likewise
+	testkit.Delay(d / 8)
 }
 
 type pausableConn struct {

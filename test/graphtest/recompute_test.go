@@ -34,7 +34,7 @@ func loseElements(t *testing.T, r *mpreg.Request, list *mpreg.Command, part ...a
 	s.MustRegister("use", func(...any) {})
 	s.MustRegister("kill", func(string) {
 		c.Node(1).Kill()
-		<-time.After(time.Second) // of fake time, in which the coordinator notices
+		testkit.Pass(time.Second) // of fake time, in which the coordinator notices
 	})
 	padded := r.Add("pad", list.Each()).Prefer(nodeName(1))
 	r.Add("use", padded.Field(part...), r.Add("kill", padded.Field(0, 0)))

@@ -187,12 +187,13 @@ func TestHighLatency(t *testing.T) {
 	reach(nodes...)
 
 	// Anything that makes a node suspect does so within 5 s.
+	poll := time.Tick(10 * pause)
 	for began := time.Now(); time.Since(began) < 8*time.Second; {
 		for _, node := range nodes {
 			if got := node.knows(); got != all {
 				t.Fatalf("%v after all were alive %s knows %s", time.Since(began), node.name, got)
 			}
 		}
-		<-time.After(10 * pause)
+		<-poll
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // relay passes TCP connections on, either as a gateway's address translation or
@@ -125,7 +127,7 @@ func (r relay) pass(to, from *net.TCPConn) {
 		}
 	}()
 	for c := range way {
-		<-time.After(time.Until(c.due))
+		testkit.Delay(time.Until(c.due))
 		// After the reset both connections are closed: the reader ends, and
 		// bytes on their way are lost.
 		if _, err := to.Write(c.data); err != nil {

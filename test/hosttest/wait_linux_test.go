@@ -16,6 +16,7 @@ const pause = 100 * time.Millisecond
 func until(t *testing.T, what string, ask func() (seen string, yes bool)) {
 	t.Helper()
 	end := time.Now().Add(patience)
+	poll := time.Tick(pause)
 	for {
 		seen, yes := ask()
 		switch {
@@ -24,6 +25,6 @@ func until(t *testing.T, what string, ask func() (seen string, yes bool)) {
 		case time.Now().After(end):
 			t.Fatalf("not within %v: %s; last seen: %s", patience, what, seen)
 		}
-		<-time.After(pause)
+		<-poll
 	}
 }

@@ -98,7 +98,7 @@ func serveGraphs(peers []string) error {
 		s.MustRegister("load", func(i int) string {
 			part := strings.Repeat("x", 8<<20)
 			if i < 32 {
-				<-time.After(300 * time.Millisecond)
+				testkit.Delay(300 * time.Millisecond)
 			}
 			return part
 		})

@@ -74,7 +74,7 @@ func peakMemory(b *testing.B, s scenario, connect transport) float64 {
 	callAll, err := s.start(ctx, n, connect)
 	testkit.Must(b, err)
 	callAll()
-	<-time.After(3 * time.Second)
+	testkit.Delay(3 * time.Second)
 	peak := memoryOf(b, node.Process.Pid, "VmHWM")
 	cancel()
 	n.callers.Wait()

@@ -33,6 +33,7 @@ type status struct {
 func (n *node) await(v *version, what string, ready func(status) bool, flags ...string) {
 	n.t.Helper()
 	end := time.Now().Add(patience)
+	poll := time.Tick(50 * time.Millisecond)
 	for {
 		var s status
 		out := run(n.t, v.command, append([]string{"status", "--url", n.url, "-o", "json"}, flags...)...)
@@ -45,7 +46,7 @@ func (n *node) await(v *version, what string, ready func(status) bool, flags ...
 		if time.Now().After(end) {
 			n.t.Fatalf("not within %v: %s; last seen: %s", patience, what, out)
 		}
-		<-time.After(50 * time.Millisecond)
+		<-poll
 	}
 }
 

@@ -67,7 +67,7 @@ func (c *securedCluster) load() (stop func() (calls int64)) {
 						return
 					}
 					calls.Add(1)
-					<-time.After(5 * time.Millisecond)
+					testkit.Delay(5 * time.Millisecond)
 				}
 			})
 		}
@@ -107,8 +107,7 @@ func (c *securedCluster) rotate(previous, next string) {
 	testkit.Eventually(c.t, "the new token is the first", accepts("marker"))
 	c.setTokens(next)
 	for _, client := range stale {
-		testkit.Eventually(c.t, "the old token has expired", func() bool {
-			<-time.After(100 * time.Millisecond)
+		testkit.Poll(c.t, "the old token has expired", 100*time.Millisecond, testkit.Patience, func() bool {
 			_, err := client.Call(c.t.Context(), "seen")
 			return err != nil
 		})

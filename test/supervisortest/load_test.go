@@ -69,7 +69,7 @@ func runWorker(dir string) {
 	}()
 	for _, offer := range []string{`{"fun":"f0"}`, `{"fun":"f1","max_concurrent":8}`} {
 		send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[%s]}}`, offer)
-		<-time.After(100 * time.Millisecond) // as if it loaded a model
+		testkit.Delay(100 * time.Millisecond) // as if it loaded a model
 	}
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/config/tlsfile"
 	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // keyOf returns the key of the subject with a one-letter name.
@@ -64,7 +65,7 @@ func TestExpiry(t *testing.T) {
 		}
 		expect := func(when string, node, ca, clientCA int) {
 			t.Helper()
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			want := health.Certificates{"node": until(node), "ca": until(ca), "client_ca": until(clientCA)}
 			if diff := cmp.Diff(want, source.Expiry(slog.New(slog.DiscardHandler))); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", when, diff)

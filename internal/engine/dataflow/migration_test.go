@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -44,10 +45,10 @@ func TestMigrationIsRetried(t *testing.T) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
 		f.leases.Store.NodeLeft("holder")
-		<-time.After(5 * time.Second)
+		testkit.Pass(5 * time.Second)
 		f.wantHolder("holder")
 		f.fetchError.Store(nil)
-		<-time.After(maxPause)
+		testkit.Pass(maxPause)
 		f.wantHolder("self")
 	})
 }
@@ -57,7 +58,7 @@ func TestMigrationGivesUp(t *testing.T) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
 		f.leases.Store.NodeLeft("holder")
-		<-time.After(10 * time.Minute)
+		testkit.Pass(10 * time.Minute)
 		if n := len(f.holder.Requests()); n != maxHolderAttempts {
 			t.Errorf("%d fetches, want %d", n, maxHolderAttempts)
 		}
@@ -70,12 +71,12 @@ func TestMigrationWaitsForRoom(t *testing.T) {
 		other := f.leases.Store.Hold(large, resultstore.UntilReleased, "self")
 		f.finish(0, f.holder.Lease(1), false)
 		f.leases.Store.NodeLeft("holder")
-		<-time.After(time.Minute)
+		testkit.Pass(time.Minute)
 		if n := len(f.holder.Requests()); n != 0 {
 			t.Errorf("%d fetches of a result that does not fit", n)
 		}
 		f.leases.Store.Release(wire.LeaseOf(other).Token)
-		<-time.After(maxPause)
+		testkit.Pass(maxPause)
 		f.wantHolder("self")
 	})
 }
@@ -100,7 +101,7 @@ func TestResultThatOnlyConsumerMissesIsMoved(t *testing.T) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.fetchError.Store(errNoRoute)
 		recovered := f.failFetch(t.Context(), f.consumer(1), "a")
-		<-time.After(10 * time.Second)
+		testkit.Pass(10 * time.Second)
 		f.fetchError.Store(nil)
 		if err := <-recovered; err != nil {
 			t.Error(err)

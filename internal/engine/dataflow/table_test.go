@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
@@ -16,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -117,10 +117,10 @@ func TestLeaseIsRenewedUntilLastConsumer(t *testing.T) {
 	withTable(t, []wire.Command{command("a", "f"), command("b", "f", "a"), command("c", "f", "a")}, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
 		f.finish(1, enginetest.JSON("1"), false)
-		<-time.After(resultstore.LeaseTTL)
+		testkit.Pass(resultstore.LeaseTTL)
 		f.wantNotices("renew", "renew", "renew")
 		f.finish(2, enginetest.JSON("1"), false)
-		<-time.After(resultstore.LeaseTTL)
+		testkit.Pass(resultstore.LeaseTTL)
 		f.wantNotices("renew", "renew", "renew", "release")
 		if !f.RenewsLeases() {
 			t.Error("a table with a timer is confined")

@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestWaitForProvider(t *testing.T) {
@@ -38,7 +39,7 @@ func TestWaitForProvider(t *testing.T) {
 				task.history.failure = rpcerr.New(row.missing, rpcerr.ExecutedNo, "no route")
 				ended := make(chan error, 1)
 				go func() { ended <- task.waitOnce() }()
-				<-time.After(time.Hour)
+				testkit.Pass(time.Hour)
 				if waits := len(ended) == 0; waits != (row.event != nil) {
 					t.Fatalf("still waiting: %v", waits)
 				}

@@ -23,6 +23,7 @@ import (
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -111,7 +112,7 @@ func TestFirstFailureCancelsTheRest(t *testing.T) {
 		remote := enginetest.Connect(t, env, "remote", func(*wire.Request) *wire.Response { return nil }, wire.Offer{Name: "silent"})
 		release := make(chan struct{})
 		enginetest.Register(t, env, "slow", func(...any) { <-release })
-		enginetest.Register(t, env, "tick", func() { <-time.After(time.Second) })
+		enginetest.Register(t, env, "tick", func() { testkit.Pass(time.Second) })
 		h := start(t, env, command("a", "slow"), command("b", "silent"), command("c", "tick"), command("d", "unknown", "c"), command("e", "slow", "a"))
 		failure := <-h.failed
 		enginetest.WantError(t, failure, rpcerr.NotFound, rpcerr.ExecutedNo)
@@ -133,12 +134,12 @@ func TestGraphSlowsDownForItsOwnConcurrency(t *testing.T) {
 			env.Node.Options.Invoker = func(ctx context.Context, inv *hook.Invocation) (codec.Value, error) {
 				v, err := invoke.Function(ctx, inv)
 				if err != nil {
-					<-time.After(delay)
+					testkit.Pass(delay)
 				}
 				return v, err
 			}
 			enginetest.Register(t, env, "f", registry.NewFunction(func() int {
-				<-time.After(time.Second)
+				testkit.Pass(time.Second)
 				return 1
 			}, nil, registry.Options{MaxConcurrent: 1, MaxQueued: -1}))
 			start(t, env, command("a", "f"), command("b", "f"), command("c", "f")).wantResult(t, "1")

@@ -21,6 +21,7 @@ import (
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -295,7 +296,7 @@ func TestStreamOfManyGoroutines(t *testing.T) {
 			}
 			busy = true
 			if count++; count%100 == 0 {
-				<-time.After(time.Second) // the caller is slow
+				testkit.Pass(time.Second) // the caller is slow
 			}
 			busy = false
 			return nil
@@ -327,7 +328,7 @@ func TestStreamEndsWithLastItem(t *testing.T) {
 		entered, taken := make(chan struct{}), false
 		s.sendItem = func(context.Context, codec.Value) error {
 			close(entered)
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			taken = true
 			return nil
 		}

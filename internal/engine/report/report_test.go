@@ -13,6 +13,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -39,7 +40,7 @@ func succeed(ctx context.Context, r *Request, index int, d time.Duration) *Comma
 	c := start(ctx, r, index)
 	c.Assign(ctx, "node")
 	last := Attempt{Start: r.job.Node.Clock(), Elapsed: d}
-	<-time.After(d)
+	testkit.Pass(d)
 	c.End(ctx, &Outcome{Value: enginetest.JSON("123"), Last: last})
 	return c
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // recorder keeps each message with the time since start.
@@ -63,7 +65,7 @@ func TestLineLogger(t *testing.T) {
 				w.start(slog.New(log))
 				for _, text := range test.writes {
 					_, _ = w.Write([]byte(text))
-					<-time.After(step)
+					testkit.Pass(step)
 				}
 				w.close()
 				if diff := cmp.Diff(test.want, log.lines); diff != "" {
@@ -88,7 +90,7 @@ func TestLastLine(t *testing.T) {
 			w.start(slog.New(slog.DiscardHandler))
 			written := time.Now()
 			_, _ = w.Write([]byte(output))
-			<-time.After(time.Minute)
+			testkit.Pass(time.Minute)
 			if got := w.close(); got.text != want || !got.at.Equal(written) {
 				t.Errorf("got %+v, want %q at %v", got, want, written)
 			}

@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 		},
 		"stubborn": func() {
 			fmt.Fprintln(os.Stdout, "ready")
-			<-time.After(time.Hour)
+			testkit.Delay(time.Hour)
 		},
 		"broken": func() {
 			fmt.Fprint(os.Stderr, "out of memory")
@@ -58,7 +58,7 @@ func TestMain(m *testing.M) {
 			if _, err := process.Start(cmd, testkit.Quiet); err == nil {
 				fmt.Fprintln(os.Stdout, "ready")
 			}
-			<-time.After(time.Hour)
+			testkit.Delay(time.Hour)
 		},
 	}[os.Getenv(role)]
 	if ok {
