@@ -15,8 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
@@ -473,7 +471,7 @@ func startTwo(name string, fn func(node string) any) (a, b *mpreg.Server, stop f
 	return a, b, func() { cancel(); <-servedA; <-servedB }
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 // A handler calls the function that its user names. The user may call only some.
 func ExampleServer_ClientFor() {

@@ -15,14 +15,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv(workerVariable) == "" {
-		goleak.VerifyTestMain(m)
+		testkit.Main(m)
 	} else if err := work(); err != nil {
 		log.Fatal(err)
 	}

@@ -26,7 +26,6 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpreggrpc"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -207,7 +206,7 @@ func TestIdempotentMethodSurvivesCrash(t *testing.T) {
 func TestRollingRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4, service{bidi: echo, unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) {
-			testkit.Pass(300 * time.Millisecond)
+			<-time.After(300 * time.Millisecond)
 			return nil, nil
 		}}, mpregtest.Latency(15*time.Millisecond))
 		var stop atomic.Bool
@@ -224,7 +223,7 @@ func TestRollingRestart(t *testing.T) {
 			})
 		}
 		for _, node := range c.Nodes() {
-			testkit.Pass(1100 * time.Millisecond)
+			<-time.After(1100 * time.Millisecond)
 			must(t, node.Stop())
 			node.Restart()
 			c.WaitConverged()

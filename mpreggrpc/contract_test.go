@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpreggrpc"
 )
 
@@ -41,7 +40,7 @@ func TestStreamContextLastsUntilTheEndIsSeen(t *testing.T) {
 		stream, err := connect(service{down: sendMany(50)}).StreamingOutputCall(t.Context(), nil,
 			grpc.OnFinish(func(err error) { outcomes = append(outcomes, err) }))
 		must(t, err)
-		testkit.Pass(time.Second)
+		<-time.After(time.Second)
 		received := 0
 		for stream.Context().Err() == nil {
 			if _, err = stream.Recv(); err == nil {
@@ -70,7 +69,7 @@ func TestCancelFinishesUnreadStream(t *testing.T) {
 		defer cancel()
 		stream, err := stub.FullDuplexCall(ctx, grpc.OnFinish(func(err error) { finished <- err }))
 		must(t, err)
-		testkit.Pass(time.Second)
+		<-time.After(time.Second)
 		cancel()
 		wantCode(t, <-finished, codes.Canceled)
 		wantCode(t, <-ended, codes.Canceled)
@@ -129,7 +128,7 @@ func TestHandlerReturnReleasesBlockedSend(t *testing.T) {
 				}
 				returned <- s.Context()
 			}()
-			testkit.Pass(time.Minute)
+			<-time.After(time.Minute)
 			return status.Error(codes.Aborted, "too slow")
 		}}).StreamingOutputCall(t.Context(), nil)
 		must(t, err)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -20,7 +22,15 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	// An example reads its settings from the environment, where the user's could lead to a real cluster.
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "MPREG_") {
+			os.Unsetenv(name)
+		}
+	}
+	goleak.VerifyTestMain(m)
+}
 
 type (
 	downStream = grpc.ServerStreamingServer[pb.StreamingOutputCallResponse]

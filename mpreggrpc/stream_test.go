@@ -20,7 +20,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregproto"
 )
 
@@ -184,7 +183,7 @@ func TestGoroutinesOutliveHandler(t *testing.T) {
 				results <- err
 				results <- s.Send(nil)
 			}()
-			testkit.Pass(time.Second)
+			<-time.After(time.Second)
 			return nil
 		}}).FullDuplexCall(t.Context())
 		must(t, err)
@@ -222,7 +221,7 @@ func TestUnreadStreamsAreBounded(t *testing.T) {
 			}
 			ended <- err
 		}()
-		testkit.Pass(5 * time.Second)
+		<-time.After(5 * time.Second)
 		synctest.Wait()
 		if up.Load() > limit || down.Load() > limit {
 			t.Errorf("%d bytes were sent up and %d down, and nobody reads them", up.Load(), down.Load())
@@ -323,7 +322,7 @@ func TestMessagesOfAllSizes(t *testing.T) {
 				stream.Send(&pb.StreamingOutputCallRequest{Payload: payload(content(i))})
 			}
 		}()
-		testkit.Pass(time.Second) // so that messages wait in every queue
+		<-time.After(time.Second) // so that messages wait in every queue
 		var got []*pb.Payload
 		for range sizes {
 			response, err := stream.Recv()

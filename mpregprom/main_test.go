@@ -8,14 +8,13 @@ import (
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"go.uber.org/goleak"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregprom"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 // register returns a registry that has the metrics of s, and finds what is wrong with them.
 func register(t *testing.T, s *mpreg.Server, opts ...mpregprom.Option) *prometheus.Registry {

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
@@ -26,7 +24,7 @@ import (
 func TestMain(m *testing.M) {
 	spec := os.Getenv(nodeVariable)
 	if spec == "" {
-		goleak.VerifyTestMain(m)
+		testkit.Main(m)
 	} else if err := runNode(spec); err != nil {
 		log.Fatal(err)
 	}

@@ -27,14 +27,13 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Setenv("MPREG_CONTEXT_FILE", os.DevNull) // the user's own contexts lead to real clusters
 	testkit.OverlapWaits()
 	var err error
 	binaryDir, err = os.MkdirTemp("", "mpreg-test-")
 	if err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+	testkit.Main(m, goleak.Cleanup(func(status int) {
 		_ = os.RemoveAll(binaryDir)
 		os.Exit(status)
 	}))

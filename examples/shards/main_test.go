@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Exit(m.Run())
+	testkit.Main(m)
 }
 
 // A load adds 1 to each of several counters, again and again, and keeps the totals that were acknowledged.

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // asProgram names an environment variable that makes the test binary run main
 // instead of the tests. Child processes inherit it.
-const asProgram = "MPREG_STDLIB_AS_PROGRAM"
+const asProgram = "MPREG_TEST_STDLIB_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
@@ -27,7 +28,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }
 
 func TestParse(t *testing.T) {

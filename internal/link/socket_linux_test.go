@@ -3,7 +3,6 @@ package link
 import (
 	"crypto/tls"
 	"net"
-	"path/filepath"
 	"syscall"
 	"testing"
 
@@ -34,7 +33,7 @@ func dialSocket(t *testing.T, network string) net.Conn {
 	t.Helper()
 	address := "127.0.0.1:0"
 	if network == "unix" {
-		address = filepath.Join(t.TempDir(), "s")
+		address = "" // Linux picks an abstract name; a path below TMPDIR could exceed the limit of 108 bytes
 	}
 	l, err := net.Listen(network, address)
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var fullMatrix = flag.Bool("conformance.full", false, "run each caller and executor in both profiles")
@@ -19,7 +21,7 @@ func TestMain(m *testing.M) {
 	if cliDir, err = os.MkdirTemp("", "conformance"); err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+	testkit.Main(m, goleak.Cleanup(func(status int) {
 		_ = os.RemoveAll(cliDir)
 		os.Exit(status)
 	}))

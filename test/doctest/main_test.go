@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // binaryDir holds the programs that build compiles.
@@ -16,7 +18,7 @@ func TestMain(m *testing.M) {
 	if err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+	testkit.Main(m, goleak.Cleanup(func(status int) {
 		_ = os.RemoveAll(binaryDir)
 		os.Exit(status)
 	}))

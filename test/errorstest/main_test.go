@@ -11,9 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 var (
@@ -72,7 +71,7 @@ func TestMain(m *testing.M) {
 	mpreg.RegisterError(2011, (*anyError)(nil))
 	mpreg.RegisterError(2012, (*undecodableError)(nil))
 	mpreg.RegisterError(2013, errRefused)
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }
 
 // matches lists what errors.Is and errors.As find in err.

@@ -15,7 +15,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/gorilla/websocket"
-	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg"
@@ -23,7 +22,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 // node is a node whose functions count how often they ran, and a connection to it.
 type node struct {

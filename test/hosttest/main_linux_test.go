@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestMain is also the main function of the small programs that the tests start
@@ -18,7 +20,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, play(role, os.Args[1], os.Stdin, os.Stdout))
 		os.Exit(1)
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
+	testkit.Main(m, goleak.Cleanup(func(status int) {
 		if directory, err := binaries(); err == nil {
 			os.RemoveAll(directory)
 		}

@@ -18,6 +18,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testkit.IsolateEnvironment()
 	os.Setenv("OTEL_SERVICE_NAME", "shop") // for the example: the SDK reads it once in a process
 	goleak.VerifyTestMain(m)
 }

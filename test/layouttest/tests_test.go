@@ -11,7 +11,8 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// testFiles returns the text of the Go test files of all modules, by their path in the repository.
+// testFiles returns the text of the Go test files of all modules, by their path in the repository. It omits
+// mpreggrpc, whose tests also run against an older commit of this module, and so cannot use package testkit.
 func testFiles(t *testing.T) map[string]string {
 	t.Helper()
 	tree := os.DirFS(testkit.Root())
@@ -21,7 +22,7 @@ func testFiles(t *testing.T) map[string]string {
 			return err
 		}
 		base := path.Base(name)
-		if entry.IsDir() && (base[0] == '.' || base == "testdata" || base == "node_modules") {
+		if entry.IsDir() && (base[0] == '.' || base == "testdata" || base == "node_modules" || name == "mpreggrpc") {
 			return fs.SkipDir
 		}
 		if !strings.HasSuffix(name, "_test.go") {
@@ -42,6 +43,24 @@ func TestTestsDoNotSleep(t *testing.T) {
 			if strings.Contains(line, "After(") && sleep.MatchString(line) {
 				t.Errorf("%s:%d sleeps: wait with testkit.Eventually, or use testkit.Pass in a synctest bubble", name, i+1)
 			}
+		}
+	}
+}
+
+// TestTestsIgnoreEnvironment checks that every package whose tests can start a node or read its settings hides the
+// user's own. Otherwise a test node could join the cluster in MPREG_PEERS.
+func TestTestsIgnoreEnvironment(t *testing.T) {
+	startsNodes := regexp.MustCompile(`\b(mpreg\.(Serve|NewServer)|mpregtest\.New\w*|nodetest\.\w+|\w*FromEnv|LookupEnv)\(`)
+	files := testFiles(t)
+	isolated := make(map[string]bool)
+	for name, text := range files {
+		if strings.Contains(text, "testkit.Main(m") || strings.Contains(text, "testkit.IsolateEnvironment()") {
+			isolated[path.Dir(name)] = true
+		}
+	}
+	for name, text := range files {
+		if !isolated[path.Dir(name)] && startsNodes.MatchString(text) {
+			t.Errorf("%s sees the user's settings: give its package a TestMain that calls testkit.Main", name)
 		}
 	}
 }

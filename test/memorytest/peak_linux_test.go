@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if os.Getenv(nodeVariable) == "" {
-		os.Exit(m.Run())
+		testkit.Main(m)
 	}
 	node, err := newNode(benchLimit)
 	if err != nil {

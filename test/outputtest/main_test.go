@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
@@ -28,7 +26,7 @@ var errPrivate = errors.New("no such parent")
 
 func TestMain(m *testing.M) {
 	mpreg.RegisterError(2001, (*stockError)(nil))
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }
 
 // A workload prepares an operation of size n.

@@ -4,8 +4,6 @@ import (
 	"os"
 	"testing"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -15,5 +13,5 @@ func TestMain(m *testing.M) {
 		return
 	}
 	testkit.OverlapWaits()
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }

@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/diagnosis/survey"
@@ -20,7 +18,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { testkit.Main(m) }
 
 func quiet(more ...mpreg.ServerOption) mpregtest.Option {
 	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption {

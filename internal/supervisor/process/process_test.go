@@ -16,8 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/mpreg/mpreg/internal/supervisor/process"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
@@ -65,7 +63,7 @@ func TestMain(m *testing.M) {
 		act()
 		return
 	}
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }
 
 // command returns a command that runs this program in a role.

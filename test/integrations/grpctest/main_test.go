@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"testing"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
@@ -25,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	grpclog.SetLoggerV2(panicOnFatal{grpclog.NewLoggerV2(io.Discard, io.Discard, os.Stderr)})
-	goleak.VerifyTestMain(m)
+	testkit.Main(m)
 }
 
 // newRelay returns a node without functions. Its only peer has the service of the interoperability cases.
