@@ -112,7 +112,7 @@ func checkTypedGraph(t *testing.T, client *mpreg.Client) {
 // TestFanOutByReleasedCoordinator checks that a released coordinator can run the elements of its fan-outs on
 // today's nodes.
 func TestFanOutByReleasedCoordinator(t *testing.T) {
-	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, thirdRelease, func(t *testing.T, old, today *version) {
 		_, nodes := shardedCluster(t, today)
 		coordinator := serveCommand(t, old, "released", "--peers", urls(nodes...))
 		coordinator.awaitRoutes(nodes...)
@@ -189,7 +189,7 @@ func checkResult[T any](t *testing.T, resp *mpreg.Response, c *mpreg.Command, wa
 // at_each, with all shards and after the only provider of one has died. The first release's Go
 // client and CLI cannot send at_each.
 func TestFanOutForReleasedClients(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, _ *version) {
+	eachReleaseSince(t, secondRelease, func(t *testing.T, old, _ *version) {
 		coordinator, nodes := shardedCluster(t, old)
 		const body = `"refs":"strict","cmds":[{"name":"n","fun":"add","args":[1,2],"at_each":["shard=*"]}]}`
 		file := filepath.Join(t.TempDir(), "request.json")

@@ -67,7 +67,7 @@ func TestRequestFiles(t *testing.T) {
 // TestContexts checks that today's CLI finds, lists, uses and preserves the contexts that
 // a released CLI saved.
 func TestContexts(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, secondRelease, func(t *testing.T, old, today *version) {
 		home := t.TempDir()
 		cli := func(v *version, args ...string) string {
 			return run(t, "env", append([]string{"HOME=" + home, "XDG_CONFIG_HOME=" + home, v.command}, args...)...)

@@ -183,7 +183,7 @@ var shapeRequests = []shapeRequest{
 // TestHTTP sends the same requests to "mpreg serve" of both versions, each of which relays
 // calls to a released node. Today's responses may add keys and headers, but not lose any.
 func TestHTTP(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, secondRelease, func(t *testing.T, old, today *version) {
 		cluster := func(v *version) *node {
 			backend := serve(t, old, "backend", settings{})
 			entry := listening(start(t, "MPREG_ALLOWED_ORIGINS=https://app.example", v.command,

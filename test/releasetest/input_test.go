@@ -66,7 +66,7 @@ func TestInputStreams(t *testing.T) {
 func TestInputStreamsAcrossVersions(t *testing.T) {
 	const items = 5000 // more than the flow control window
 	lines := strings.Repeat("1\n", items)
-	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, thirdRelease, func(t *testing.T, old, today *version) {
 		bothWays(t, old, today, func(t *testing.T, v, other *version) {
 			provider := serve(t, other, "provider", settings{})
 			entry := serveCommand(t, v, "entry", "--peers", provider.url)

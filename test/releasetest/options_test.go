@@ -65,7 +65,7 @@ func TestCommandOptions(t *testing.T) {
 // TestKeyAffinity checks that both versions route a key to the same node, so that a
 // rolling upgrade does not move keys.
 func TestKeyAffinity(t *testing.T) {
-	eachLaterRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, secondRelease, func(t *testing.T, old, today *version) {
 		nodes := four(t, old, today)
 		placement := func(entry *node) (names []string) {
 			entry.awaitRoutes(slices.Collect(maps.Values(nodes))...)

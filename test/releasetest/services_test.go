@@ -160,7 +160,7 @@ func TestRollingRestart(t *testing.T) {
 // The only calls that may fail are those that a node of thirdRelease rejects itself: during its drain, those that its
 // functions make through Server.Client.
 func TestRollingUpgrade(t *testing.T) {
-	eachRecentRelease(t, func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, thirdRelease, func(t *testing.T, old, today *version) {
 		var calls int
 		var failures []failedCall
 		for range *rolloutRounds {
