@@ -106,7 +106,7 @@ func TestClaimRules(t *testing.T) {
 func TestInvalidClaimRules(t *testing.T) {
 	for _, value := range []string{"{}", "[]", "[[]]", "[{ c = 'x' }]", "1.5", "2030-01-01", "9007199254740992", "-9007199254740992"} {
 		if _, err := withRule(t, "sub = 'x', a.b = "+value); !strings.Contains(fmt.Sprint(err), `claim "a.b"`) {
-			t.Errorf("%s: %v", value, err)
+			t.Errorf("%s: got %v, want the text %s", value, err, `claim "a.b"`)
 		}
 	}
 }

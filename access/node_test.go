@@ -120,7 +120,7 @@ func TestPages(t *testing.T) {
 		testkit.Must(t, err)
 		_ = response.Body.Close()
 		if response.StatusCode != row.want {
-			t.Errorf("%+v: %s", row, response.Status)
+			t.Errorf("%+v: got %s, want StatusCode %v", row, response.Status, row.want)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestEmptyListsGrantNothing(t *testing.T) {
 		f, err := Open(file(t, "[[caller]]\nname = 'a'\ncertificate = 'a'\n"+row.rules))
 		testkit.Must(t, err)
 		if got, why := f.Check("a", row.function, row.locs...); got != row.want {
-			t.Errorf("%+v: got %v: %s", row, got, why)
+			t.Errorf("%+v: got %v: %s, want %v", row, got, why, row.want)
 		}
 	}
 }

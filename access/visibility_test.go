@@ -193,7 +193,7 @@ func TestRoutingCannotBypassLocs(t *testing.T) {
 			"no loc": mpreg.At(), "loc": mpreg.At("eu"), "prefer": mpreg.Prefer("eu"), "key": mpreg.Key(1), "node": mpreg.OnNode("behind"),
 		} {
 			if _, err := client.With(option).Call(t.Context(), "open"); !errors.Is(err, mpreg.PermissionDenied) {
-				t.Errorf("%s, %s: %v", token, name, err)
+				t.Errorf("%s, %s: got %v; want permission_denied", token, name, err)
 			}
 		}
 		for _, shard := range []string{"eu", "e*"} {

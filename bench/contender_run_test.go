@@ -36,7 +36,7 @@ func TestTaskUnknownOperation(t *testing.T) {
 	c := connections{open: []client{{operations: small}}}
 	for _, row := range []task{{Operation: "other"}, {Operation: "small", Beside: "other"}} {
 		if _, err := c.run(t.Context(), row); err == nil || !strings.Contains(err.Error(), `"other"`) {
-			t.Errorf("%v: got %v", row, err)
+			t.Errorf("%v: got %v, want the text %s", row, err, `"other"`)
 		}
 	}
 }
@@ -53,7 +53,7 @@ func TestProcessFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := p.ask(order{Task: &task{Operation: "x"}}); err == nil || !strings.Contains(err.Error(), "server 1: unknown operation") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the text %q", err, "server 1: unknown operation")
 	}
 	if err := p.Close(); err != nil {
 		t.Error(err)

@@ -109,7 +109,7 @@ func TestInterleave(t *testing.T) {
 	fails := probe{"d", &a, func(context.Context) (sample, error) { return sample{}, boom }}
 	err := interleave(t.Context(), 2, []probe{fails})
 	if !errors.Is(err, boom) || err.Error() != "d, round 1 of 2: boom" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v and %q", err, boom, "d, round 1 of 2: boom")
 	}
 }
 

@@ -182,7 +182,7 @@ func TestCBORErrors(t *testing.T) {
 	}
 	for _, v := range []any{"\xff", []string{"\xff"}, map[string]any{"\xff": 1}, struct{ S string }{"\xff"}} {
 		if _, err := codec.Encode(codec.CBOR{}, v); err == nil || !strings.Contains(err.Error(), "not valid UTF-8") {
-			t.Errorf("%q: got %v", v, err)
+			t.Errorf("%q: got %v, want the text %q", v, err, "not valid UTF-8")
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestTagIsEncodedAsTag(t *testing.T) {
 	want := link{cbor.Tag{Number: 32, Content: []any{int64(1), "a"}}}
 	v := encode(t, codec.CBOR{}, want)
 	if got := hex.EncodeToString(v.Bytes()); got != "a162546fd82082016161" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %q", got, "a162546fd82082016161")
 	}
 	var got link
 	if err := v.Decode(&got); err != nil || !reflect.DeepEqual(got, want) {

@@ -140,7 +140,7 @@ func TestListsOfSmallEnumerations(t *testing.T) {
 		}
 		var got lists
 		if err := v.DecodeArgument(&got); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s: got %v, %v", c.Name(), got, err)
+			t.Errorf("%s: got %v, %v; want %v", c.Name(), got, err, want)
 		}
 	}
 }

@@ -174,7 +174,7 @@ func TestGetShares(t *testing.T) {
 	v := encode(t, codec.JSON{}, map[string]any{"a": []any{1, 2}, "b": 3})
 	part, ok := v.Get("a", "1")
 	if !ok || part.String() != "2" {
-		t.Fatalf("got %s, %t", part, ok)
+		t.Fatalf("got %s, %t; want %q", part, ok, "2")
 	}
 	if grown := append(part.Bytes(), "999"...); string(grown) != "2999" || v.String() != `{"a":[1,2],"b":3}` {
 		t.Errorf("appending to the part changed the whole: %s", v)
@@ -221,7 +221,7 @@ func TestCustomCodec(t *testing.T) {
 		t.Error("malformed data has a part")
 	}
 	if _, err := bad.In(codec.JSON{}); err == nil || !strings.HasPrefix(err.Error(), "transcode hex to json: ") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the prefix %q", err, "transcode hex to json: ")
 	}
 	if got := encode(t, codec.JSON{}, []any{v}); got.String() != "["+v.Codec().Name()+"]" && got.String() != `[{"a":[1,1.5,18446744073709551615],"s":"x"}]` {
 		t.Errorf("in a tree: %s", got)
@@ -278,7 +278,7 @@ func TestDecodeErrorsNameTheType(t *testing.T) {
 	for _, c := range codecs {
 		err := encode(t, c, "text").Decode(new(int))
 		if err == nil || !strings.HasPrefix(err.Error(), "decode "+c.Name()+" into *int: ") {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want the prefix %q", err, "decode "+c.Name()+" into *int: ")
 		}
 		if err := encode(t, c, 1).Decode(nil); err == nil {
 			t.Errorf("%s: decoded into nil", c.Name())

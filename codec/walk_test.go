@@ -111,7 +111,7 @@ func TestMembers(t *testing.T) {
 		` {"a" : 1.0 , "b":[ {} ], "\u0061":"x" } `: {"a", "1.0", "b", "[ {} ]", "a", `"x"`},
 	} {
 		if got, ok := members(text); !ok || !slices.Equal(got, want) {
-			t.Errorf("%s: %q, %v", text, got, ok)
+			t.Errorf("%s: got %q, %v; want %v", text, got, ok, want)
 		}
 	}
 	for _, text := range []string{``, `[]`, `1`, `{`, `{"a"}`, `{"a":1,}`, `{"a":1}x`, `{a:1}`, `{"a":01}`} {

@@ -138,7 +138,7 @@ func readMetrics(t *testing.T, s *mpreg.Server) string {
 	text, err := io.ReadAll(response.Body)
 	testkit.Must(t, err)
 	if response.StatusCode != http.StatusOK {
-		t.Fatalf("%s: %s", response.Status, text)
+		t.Fatalf("%s: got %s, want StatusCode %v", response.Status, text, http.StatusOK)
 	}
 	return string(text)
 }

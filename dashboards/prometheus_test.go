@@ -134,7 +134,7 @@ func (p *scraper) ask(t *testing.T, path string) (lines []series) {
 	}
 	testkit.Must(t, p.get(t.Context(), path, &answer))
 	if answer.Error != "" {
-		t.Fatalf("%s: %s", path, answer.Error)
+		t.Fatalf("%s: got %s, want Error %q", path, answer.Error, "")
 	}
 	for _, s := range answer.Data.Result {
 		if s.Value[1] != "NaN" {

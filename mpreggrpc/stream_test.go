@@ -278,7 +278,7 @@ func TestHandlerReusesRequest(t *testing.T) {
 			items := slices.Values([]any{a, map[string]any{}, a, nil, b})
 			_, err := c.Client(mpreg.UseCodec(format)).Call(t.Context(), "grpc.testing.TestService/StreamingInputCall", items)
 			if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Message != "a,,a,,b,b" {
-				t.Errorf("%s: got %v", format.Name(), err)
+				t.Errorf("%s: got %v, want Message %q", format.Name(), err, "a,,a,,b,b")
 			}
 		}
 	})

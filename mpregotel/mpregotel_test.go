@@ -208,7 +208,7 @@ func TestSampled(t *testing.T) {
 func TestDependencies(t *testing.T) {
 	list, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
 	if err != nil || !strings.Contains(string(list), "go.opentelemetry.io/otel/trace\n") {
-		t.Fatalf("%v, %s", err, list)
+		t.Fatalf("got %v, %s; want the text %q", err, list, "go.opentelemetry.io/otel/trace\n")
 	}
 	for _, heavy := range []string{"otel/sdk", "otel/exporters", "google.golang.org"} {
 		if strings.Contains(string(list), heavy) {

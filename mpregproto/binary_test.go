@@ -140,7 +140,7 @@ func TestUnknownTypeGoesToAnotherProvider(t *testing.T) {
 	arg := codec.Raw(mpregproto.Binary{}, append(cborext.AppendMessageHead(nil, "other.Item", len(wire)), wire...))
 	client := c.Node(0).Client(mpreg.UseCodec(mpregproto.Binary{}))
 	if got, err := mpreg.Call[string](t.Context(), client, "f", arg); got != "a" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "a")
 	}
 	_, err := client.With(mpreg.OnNode("node-0")).Call(t.Context(), "f", arg)
 	if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, `"other.Item"`) {

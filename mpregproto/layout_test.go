@@ -89,7 +89,7 @@ func TestInvalidTextIsLocated(t *testing.T) {
 	orders := []*shoppb.Order{{Items: []*shoppb.Item{{}, {Sku: "\xff"}}}}
 	for _, c := range []codec.Codec{codec.CBOR{}, mpregproto.Binary{}} {
 		if _, err := codec.Encode(c, orders); err == nil || !strings.Contains(err.Error(), "at /0/items/1/sku: ") {
-			t.Errorf("%s: %v", c.Name(), err)
+			t.Errorf("%s: got %v, want the text %q", c.Name(), err, "at /0/items/1/sku: ")
 		}
 	}
 }

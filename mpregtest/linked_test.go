@@ -101,7 +101,7 @@ func TestRestartAtOnce(t *testing.T) {
 		c.WaitConverged()
 		know(t, c.Nodes()...)
 		if got, err := mpreg.Call[int](t.Context(), c.Node(0).Client(mpreg.At("life-2")), "starts"); got != 2 || err != nil {
-			t.Errorf("got %d, %v", got, err)
+			t.Errorf("got %d, %v; want 2", got, err)
 		}
 		if _, err := c.Node(0).Client(mpreg.At("life-1")).Call(t.Context(), "starts"); !errors.Is(err, mpreg.NotFound) {
 			t.Errorf("what the earlier life offered: %v", err)

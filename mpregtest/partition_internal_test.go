@@ -84,7 +84,7 @@ func TestClientsReachAllParts(t *testing.T) {
 	c.Partition([]int{0}, []int{1}, []int{2})
 	for _, n := range c.Nodes() {
 		if v, err := mpreg.Call[int](t.Context(), n.Client(), "echo", 7); v != 7 || err != nil {
-			t.Errorf("%s: %d, %v", n.Name(), v, err)
+			t.Errorf("%s: got %d, %v; want 7", n.Name(), v, err)
 		}
 		conn, err := c.Dial(t.Context(), "tcp", n.Name()+":80")
 		if err != nil {

@@ -31,7 +31,7 @@ func TestBytes(t *testing.T) {
 		measure(func(from, to int, bytes int64) { before[[2]int{from, to}] = bytes })
 		got, err := mpreg.Call[int](t.Context(), c.Node(0).Client(), "length", strings.Repeat("x", size))
 		if got != size || err != nil {
-			t.Fatalf("got %d, %v", got, err)
+			t.Fatalf("got %d, %v; want %v", got, err, size)
 		}
 		measure(func(from, to int, bytes int64) {
 			n, least := bytes-before[[2]int{from, to}], int64(0)

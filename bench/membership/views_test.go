@@ -74,7 +74,7 @@ func TestExpectationFails(t *testing.T) {
 	cancel()
 	_, err := e.wait(ctx)
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "3 views") || !strings.Contains(err.Error(), "of node 2") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v, the text %q and the text %q", err, context.Canceled, "3 views", "of node 2")
 	}
 	if len(b.waiting) != 0 {
 		t.Error("the view table still has the expectation")

@@ -86,7 +86,7 @@ func TestCertWarnsOfDroppedNames(t *testing.T) {
 	made(t, "cert", "--dir", dir, "a", "*.kept", "mpreg.internal", "10.0.0.5")
 	got := execute(t.Context(), "", "cert", "--dir", dir, "a", "*.kept")
 	if got.status != exitOK || !strings.Contains(got.err, "no longer valid for mpreg.internal, 10.0.0.5;") {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want status %v and the text %q", got, exitOK, "no longer valid for mpreg.internal, 10.0.0.5;")
 	}
 }
 

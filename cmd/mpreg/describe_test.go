@@ -76,7 +76,7 @@ func TestDescribeReserved(t *testing.T) {
 	}
 	for _, fun := range []string{"mpreg.describe", "mpreg.peers"} {
 		if got := execute(t.Context(), "", "describe", "--url", url, fun); got.status != exitOK || got.err != "" {
-			t.Errorf("%s: %+v", fun, got)
+			t.Errorf("%s: got %+v, want status %v and err %q", fun, got, exitOK, "")
 		}
 	}
 }

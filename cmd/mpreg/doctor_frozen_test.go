@@ -18,7 +18,7 @@ func TestDoctorFrozenNode(t *testing.T) {
 	for _, scheme := range []string{"ws://", "wss://"} {
 		_, all := examine(t, exitNotExecuted, "--url", scheme+listener.Addr().String(), "--timeout", "1s")
 		if last := all[0].Steps[len(all[0].Steps)-1]; !strings.Contains(last.Found, "nothing responded") || !strings.Contains(last.Do, "stopped or overloaded") {
-			t.Errorf("%s: %+v", scheme, last)
+			t.Errorf("%s: got %+v, want the text %q and the text %q", scheme, last, "nothing responded", "stopped or overloaded")
 		}
 	}
 }

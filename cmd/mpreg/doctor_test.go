@@ -133,7 +133,7 @@ func TestDoctorAsksBelowPath(t *testing.T) {
 	mux.HandleFunc("/readyz", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
 	for _, url := range []string{mounted.URL(), startNode(t, nil) + "/any"} {
 		if got := execute(t.Context(), "", "doctor", "--url", url); !strings.Contains(got.out, "ready for calls") {
-			t.Errorf("%s: %+v", url, got)
+			t.Errorf("%s: got %+v, want the text %q", url, got, "ready for calls")
 		}
 	}
 }
@@ -201,7 +201,7 @@ func TestSkew(t *testing.T) {
 		{5000, 9000, 9100, -3000}, // it may have shown almost 6000
 	} {
 		if got := skewOf(at(test.there), at(test.before), at(test.after)).Milliseconds(); got != test.want {
-			t.Errorf("%+v: %d", test, got)
+			t.Errorf("%+v: got %d, want %v", test, got, test.want)
 		}
 	}
 }
@@ -218,6 +218,6 @@ func TestDoctorInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if got := execute(ctx, "", "doctor", "--url", "ws://127.0.0.1:1"); got.status != exitFailed || got.out != "" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want status %v and out %q", got, exitFailed, "")
 	}
 }

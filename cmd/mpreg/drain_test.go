@@ -74,7 +74,7 @@ func TestDrain(t *testing.T) {
 	expect(t, exitOK, "mpreg.drain", "functions", "--all") // the caller may not see all that every node has
 	const warnings = "mpreg: warning: twin was the last provider of only\nmpreg: warning: twin was the last provider of search at shard=1\n"
 	if got := execute(t.Context(), "", "drain", twin.ID()); got.status != exitOK || !strings.HasPrefix(got.out, "twin is draining") || got.err != warnings {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want status %v, the prefix %q and err %v", got, exitOK, "twin is draining", warnings)
 	}
 	for s, want := range map[*mpreg.Server]string{entry: "running", strict: "running", twin: "draining", other: "running"} {
 		if got := s.Status().State; got != want {

@@ -20,7 +20,7 @@ func TestRunExplain(t *testing.T) {
 	const request = `{"cmds":[{"name":"a","fun":"where","locs":["gpu"]},{"name":"b","fun":"fail","args":["a"]},{"name":"c","fun":"missing"}]}`
 	got := execute(t.Context(), request, "run", "-", "--url", url, "--explain")
 	if got.status != exitOK || got.err != "" {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got %+v, want status %v and err %q", got, exitOK, "")
 	}
 	lines := strings.Split(got.out, "\n")
 	for i, words := range [][]string{

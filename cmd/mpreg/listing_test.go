@@ -105,7 +105,7 @@ func TestNode(t *testing.T) {
 		got := execute(t.Context(), "", append(args, "--url", first, "--node", "second", "-o", "json")...)
 		var s status
 		if err := json.Unmarshal([]byte(got.out), &s); err != nil || got.status != exitOK || s.Node != "second" {
-			t.Errorf("%q: %+v, %v", args, got, err)
+			t.Errorf("%q: got %+v, %v; want status %v and Node %q", args, got, err, exitOK, "second")
 		}
 	}
 	got := execute(t.Context(), "", "peers", "--url", first, "--node", "second")

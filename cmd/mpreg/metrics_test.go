@@ -15,7 +15,7 @@ func TestMetrics(t *testing.T) {
 	}{{nil, http.StatusMisdirectedRequest}, {[]string{"--open-metrics"}, http.StatusOK}} {
 		nodeURL, stop := serve(t, append(row.args, "--port", "0", "--log-level", "error")...)
 		if got := execute(t.Context(), "", "call", "--url", nodeURL, "echo", "1"); got.status != exitOK {
-			t.Errorf("%+v", got)
+			t.Errorf("got %+v, want status %v", got, exitOK)
 		}
 		status, page := readPage(t, http.MethodGet, nodeURL, "/metrics", "")
 		for _, line := range []string{`mpreg_calls_total{function="echo",outcome="ok",role="local"} 1`, "go_goroutines ", "process_cpu_seconds_total "} {

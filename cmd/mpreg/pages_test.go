@@ -40,11 +40,11 @@ func TestLevelOfRunningNode(t *testing.T) {
 		{http.MethodGet, "", http.StatusOK, "DEBUG"},
 	} {
 		if status, answer := readPage(t, row.method, nodeURL, "/log/level", row.body); status != row.status || !strings.Contains(answer, row.says) {
-			t.Errorf("%s %q: %d %s", row.method, row.body, status, answer)
+			t.Errorf("%s %q: got %d %s, want %v and the text %v", row.method, row.body, status, answer, row.status, row.says)
 		}
 	}
 	if got := execute(t.Context(), "", "call", "--url", nodeURL, "echo", "1"); got.status != exitOK {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want status %v", got, exitOK)
 	}
 	if _, log := stop("node stopped"); !strings.Contains(log, `"msg":"connection opened"`) {
 		t.Errorf("the log has no debug line: %s", log)
@@ -60,7 +60,7 @@ func TestProfiles(t *testing.T) {
 		nodeURL, stop := serve(t, append(row.args, "--port", "0", "--log-level", "error")...)
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/goroutine?debug=1"} {
 			if status, answer := readPage(t, http.MethodGet, nodeURL, path, ""); status != row.status {
-				t.Errorf("%v %s: %d %s", row.args, path, status, answer)
+				t.Errorf("%v %s: got %d %s, want %v", row.args, path, status, answer, row.status)
 			}
 		}
 		stop()

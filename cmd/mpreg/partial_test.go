@@ -116,7 +116,7 @@ func TestEachReportsLostShard(t *testing.T) {
 
 	got := execute(t.Context(), "", "call", "size", "--each", "shard=a*", "--url", url, "-o", "json")
 	if got.status != exitOK || got.out != "[7]\n" || !strings.Contains(got.err, "incomplete result") || !strings.Contains(got.err, "shard=a2") {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want status %v, out %q, the text %q and the text %q", got, exitOK, "[7]\n", "incomplete result", "shard=a2")
 	}
 
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+url[len("ws"):]+"/call/size?each=shard=a*", nil)

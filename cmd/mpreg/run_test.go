@@ -119,7 +119,7 @@ func TestRunReports(t *testing.T) {
 		got := execute(t.Context(), "{"+ask+cmds, "run", "-", "--url", url, "-o", "json")
 		var r report
 		if err := json.Unmarshal([]byte(got.out), &r); err != nil || got.status != exitOK {
-			t.Fatalf("%s: %+v, %v", ask, got, err)
+			t.Fatalf("%s: got %+v, %v; want status %v", ask, got, err, exitOK)
 		}
 		if want := `{"b":[1.0,[1,  2]]}`; string(r.Results) != want {
 			t.Errorf("%s: results %s, want %s", ask, r.Results, want)

@@ -32,9 +32,7 @@ func admit(t *testing.T, c *admission.Controller, kind admission.RequestKind, q 
 
 func wantLimit(t *testing.T, e *rpcerr.Error, limit string) {
 	t.Helper()
-	if e == nil || e.Details["limit"] != limit || e.Executed != rpcerr.ExecutedNo {
-		t.Errorf("got %v, want a rejection by %s", e, limit)
-	}
+	testkit.WantError(t, "request beyond the limit", e, rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "limit", limit)
 }
 
 func TestSlotsByKind(t *testing.T) {

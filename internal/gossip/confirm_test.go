@@ -131,7 +131,7 @@ func TestExpectsMetadata(t *testing.T) {
 	want := func(when string, want bool) {
 		t.Helper()
 		if got := l.m.ExpectsMetadata(l.now); got != want {
-			t.Errorf("%s: got %t", when, got)
+			t.Errorf("%s: got %t, want %v", when, got, want)
 		}
 	}
 	want("without seeds", false)

@@ -106,14 +106,14 @@ func TestReportsAreBounded(t *testing.T) {
 		}})
 	}
 	if s := l.m.Stats(); s.Early != 256 || s.Ignored != 744 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v, want Early 256 and Ignored 744", s)
 	}
 	if s := l.state("n009"); s != gossip.Suspect {
-		t.Errorf("%v", s)
+		t.Errorf("got %v, want %v", s, gossip.Suspect)
 	}
 	l.deliver("n000", reports("n009", true, "n000", "n001", "n002", "n003", "n004", "n005"))
 	if s := l.state("n009"); s != gossip.Dead {
-		t.Errorf("%v", s)
+		t.Errorf("got %v, want %v", s, gossip.Dead)
 	}
 	l.advance(40 * second)
 	if n := l.m.Stats().Early; n != 0 {
@@ -131,7 +131,7 @@ func TestEarlyReports(t *testing.T) {
 	}
 	l.deliver("n001", &wire.Gossip{Records: []wire.Record{recordOf("new", 1)}})
 	if s := l.state("new"); s != gossip.Dead {
-		t.Errorf("%v", s)
+		t.Errorf("got %v, want %v", s, gossip.Dead)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestUnlinkedAndMalformedMessages(t *testing.T) {
 	l.m.DialDone(l.now, gossip.Dial{Node: "unknown", Seed: "ws://unknown"}, gossip.DialResult{Outcome: gossip.Refused})
 	l.advance(5 * second)
 	if n := len(l.m.Members()); n != 1 {
-		t.Errorf("%v", l.m.Members())
+		t.Errorf("got %v, want 1", l.m.Members())
 	}
 	if got := l.member("self").Parts; len(got) != 1 || got[0] != "body of self" {
 		t.Errorf("%q", got)
@@ -198,7 +198,7 @@ func FuzzReceive(f *testing.F) {
 			t.Errorf("%d members", n)
 		}
 		if s := l.member("self"); s.State != gossip.Alive || s.Name != "self" || s.AnnouncedVersion != s.MetadataVersion {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v, want State %v, Name %q and AnnouncedVersion %v", s, gossip.Alive, "self", s.MetadataVersion)
 		}
 		for _, s := range l.out.Sends {
 			if err := frame.Gossip(s.Gossip); err != nil {

@@ -116,7 +116,7 @@ func TestRepairMakesViewsEqual(t *testing.T) {
 				}
 			}
 			if diff := cmp.Diff(want, got); diff != "" {
-				t.Fatalf("%s: %s", l.id, diff)
+				t.Fatalf("%s: got %s, want %q", l.id, diff, "")
 			}
 		}
 	})
@@ -169,6 +169,6 @@ func TestForget(t *testing.T) {
 		t.Error(diff)
 	}
 	if s := l.m.Stats(); s.Tombstones != 0 || s.Live != 2 {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v, want Tombstones 0 and Live 2", s)
 	}
 }

@@ -124,7 +124,7 @@ func TestLeave(t *testing.T) {
 	}
 	l.advance(30 * second)
 	if s := l.state("self"); s != gossip.Left {
-		t.Errorf("%v", s)
+		t.Errorf("got %v, want %v", s, gossip.Left)
 	}
 	var dialed []string
 	for _, d := range l.out.Dials {

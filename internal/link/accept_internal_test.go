@@ -18,7 +18,7 @@ func TestCompressionParameters(t *testing.T) {
 		"x-webkit-deflate-frame":                                                    false,
 	} {
 		if got := offersDeflate(http.Header{"Sec-Websocket-Extensions": {offer}}); got != want {
-			t.Errorf("%q: got %v", offer, got)
+			t.Errorf("%q: got %v, want %v", offer, got, want)
 		}
 	}
 }

@@ -250,7 +250,7 @@ func TestCloseFromHandler(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := box.next(t).Data; got != "wrong cluster" {
-			t.Errorf("got %q", got)
+			t.Errorf("got %q, want %q", got, "wrong cluster")
 		}
 		for _, ended := range []<-chan error{serverEnded, clientEnded} {
 			var closed *link.CloseError

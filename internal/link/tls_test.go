@@ -83,7 +83,7 @@ func TestTLSFullSocket(t *testing.T) {
 		// The reader must respond to the update although the flusher is blocked.
 		check(t, peer.send(peer.keyUpdate(), peer.message("after the update")))
 		if got := box.next(t); got.Data != "after the update" {
-			t.Fatalf("got %v", got)
+			t.Fatalf("got %v, want Data %q", got, "after the update")
 		}
 		for ; next < end; next++ {
 			peer.expect(numbered(next))
@@ -170,7 +170,7 @@ func TestTLSInterruptedRecord(t *testing.T) {
 	box := newInbox()
 	serve(t, server, box)
 	if got := box.next(t); got.Data != "whole" {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want Data %q", got, "whole")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestTLSCloseNotify(t *testing.T) {
 	ended := serve(t, server, box)
 	check(t, peer.send(peer.message("last"), peer.record(alertRecord, 1, 0)))
 	if got := box.next(t); got.Data != "last" {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want Data %q", got, "last")
 	}
 	if err := <-ended; !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("the link ended with %v", err)

@@ -123,7 +123,7 @@ func TestShardOf(t *testing.T) {
 		{"", "resource", true, "resource"},
 	} {
 		if got := ShardOf(strings.Fields(test.registered), strings.Fields(test.locs), test.sharded); got != test.want {
-			t.Errorf("%+v: got %q", test, got)
+			t.Errorf("%+v: got %q, want %v", test, got, test.want)
 		}
 	}
 }

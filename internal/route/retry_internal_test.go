@@ -80,7 +80,7 @@ func TestLatencies(t *testing.T) {
 	var d Latencies
 	d.Record("f", time.Second)
 	if got := d.P95("f"); got != 0 {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want 0", got)
 	}
 	for range minSamples {
 		d.Record("f", time.Millisecond)

@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -43,7 +44,7 @@ func TestCanceledCall(t *testing.T) {
 		call := client.start(ctx, request(), nil)
 		id := <-server.requests
 		cancel()
-		wantError(t, (<-call).err, rpcerr.Canceled, "maybe")
+		testkit.WantError(t, "call", (<-call).err, rpcerr.Canceled, rpcerr.ExecutedMaybe)
 		server.wantEvents(canceled(id))
 
 		next := client.start(t.Context(), request(), nil)
@@ -62,7 +63,7 @@ func TestExpiredCallSendsNoCancel(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := client.peer.Do(ctx, request(), nil)
-		wantError(t, err, rpcerr.DeadlineExceeded, "maybe")
+		testkit.WantError(t, "call", err, rpcerr.DeadlineExceeded, rpcerr.ExecutedMaybe)
 		server.wantEvents()
 		if n := client.peer.Pending(); n != 0 {
 			t.Errorf("%d calls are pending", n)
@@ -75,10 +76,10 @@ func TestMessageLimitFailsOnlyTheCall(t *testing.T) {
 		client, server := connect(t)
 		oversized := digits('1', maxMessage+1)
 		_, err := client.peer.Do(t.Context(), request(oversized), nil)
-		wantError(t, err, rpcerr.ResourceExhausted, "no")
+		testkit.WantError(t, "call", err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
 		call := client.start(t.Context(), request(), nil)
 		server.respond(<-server.requests, result(oversized))
-		wantError(t, (<-call).err, rpcerr.ResourceExhausted, "yes")
+		testkit.WantError(t, "call", (<-call).err, rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
 		synctest.Wait()
 		must(t, client.peer.Link.Err())
 	})
@@ -90,9 +91,9 @@ func TestFailEndsPendingAndLaterCalls(t *testing.T) {
 		call := client.start(t.Context(), request(), nil)
 		<-server.requests
 		client.peer.Fail(rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "link lost"))
-		wantError(t, (<-call).err, rpcerr.Internal, "maybe")
+		testkit.WantError(t, "call", (<-call).err, rpcerr.Internal, rpcerr.ExecutedMaybe)
 		_, err := client.peer.Do(t.Context(), request(), nil)
-		wantError(t, err, rpcerr.Unavailable, "no")
+		testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 	})
 }
 
@@ -118,7 +119,7 @@ func TestMalformedResponseIsNotAnInvalidRequest(t *testing.T) {
 		client, _ := connect(t)
 		truncated := wire.AppendFrameHeader(nil, wire.FrameHeader{Kind: wire.KindResult, ID: 1})
 		_, err := client.peer.DecodeResponse(new(wire.ResponseBuffer), truncated)
-		wantError(t, err, rpcerr.Internal, "maybe")
+		testkit.WantError(t, "call", err, rpcerr.Internal, rpcerr.ExecutedMaybe)
 		if errors.Is(err, rpcerr.InvalidRequest) {
 			t.Errorf("%v matches the decoder's code", err)
 		}

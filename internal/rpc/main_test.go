@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,7 +16,6 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -171,16 +169,5 @@ func wantResult(t *testing.T, got outcome, want codec.Value) {
 	}
 	if r := got.response.Results[0]; r.Name != "f" || !bytes.Equal(r.Value.Bytes(), want.Bytes()) {
 		t.Errorf("result %q = %.20q, want f = %.20q", r.Name, r.Value.Bytes(), want.Bytes())
-	}
-}
-
-func wantError(t *testing.T, err error, code rpcerr.Code, executed string) {
-	t.Helper()
-	e, ok := errors.AsType[*rpcerr.Error](err)
-	if !ok {
-		t.Fatalf("error = %v, want a *rpcerr.Error", err)
-	}
-	if e.Code != code || e.Executed.String() != executed {
-		t.Errorf("error = %v with %v, want code %v and executed %q", e, e.Details, code, executed)
 	}
 }

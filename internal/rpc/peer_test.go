@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -18,8 +19,8 @@ func TestHandshakeRejectsUnknownVersion(t *testing.T) {
 		hello := rpc.NewHello(nil, 0)
 		hello.Versions = []int{99}
 		must(t, client.peer.SendHello(t.Context(), hello))
-		wantError(t, client.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, "no")
-		wantError(t, server.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, "no")
+		testkit.WantError(t, "handshake", client.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, rpcerr.ExecutedNo)
+		testkit.WantError(t, "handshake", server.peer.AwaitHandshake(t.Context()), rpcerr.InvalidRequest, rpcerr.ExecutedNo)
 	})
 }
 
@@ -41,7 +42,7 @@ func TestRequestBeforeHelloIsRejected(t *testing.T) {
 		must(t, client.peer.AwaitHandshake(t.Context()))
 		response, err := client.peer.Do(t.Context(), request(), nil)
 		must(t, err)
-		wantError(t, response.Error, rpcerr.InvalidRequest, "no")
+		testkit.WantError(t, "call", response.Error, rpcerr.InvalidRequest, rpcerr.ExecutedNo)
 		if len(server.requests) != 0 {
 			t.Error("the request reached the owner")
 		}
@@ -74,7 +75,7 @@ func TestRetiredPeerFinishesPendingCalls(t *testing.T) {
 		}
 		client.peer.Seal()
 		_, err := client.peer.Do(t.Context(), request(), nil)
-		wantError(t, err, rpcerr.Unavailable, "no")
+		testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 		client.wantEvents()
 		server.respond(id, result(digits('1', 1)))
 		wantResult(t, <-call, digits('1', 1))

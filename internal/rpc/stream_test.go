@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -82,7 +83,7 @@ func TestStreamOverrunFailsTheCall(t *testing.T) {
 		server.sendItems(id, "1")
 		server.wantEvents(canceled(id))
 		close(release)
-		wantError(t, (<-call).err, rpcerr.Internal, "yes")
+		testkit.WantError(t, "call", (<-call).err, rpcerr.Internal, rpcerr.ExecutedYes)
 	})
 }
 
@@ -114,7 +115,7 @@ func TestBrokenStreamCountsAsExecuted(t *testing.T) {
 				id := <-server.requests
 				server.sendItems(id, "1")
 				server.respond(id, response)
-				wantError(t, (<-call).err, rpcerr.Internal, "yes")
+				testkit.WantError(t, "call", (<-call).err, rpcerr.Internal, rpcerr.ExecutedYes)
 			})
 		})
 	}

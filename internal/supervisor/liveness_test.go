@@ -73,7 +73,7 @@ func TestTimingEnabled(t *testing.T) {
 		defaultTiming: true, {-1, time.Second}: false, {time.Second, -1}: false, {time.Second, math.MaxInt64}: false,
 	} {
 		if got := settings.enabled(); got != want {
-			t.Errorf("%v: got %t", settings, got)
+			t.Errorf("%v: got %t, want %v", settings, got, want)
 		}
 	}
 }

@@ -7,5 +7,6 @@
 //
 // It imports nothing of the library, so the tests of any package can use it. Package nodetest runs nodes.
 //
-// The helpers fail the test on error.
+// [Main] hides the user's settings from a package's tests, and [WantError] checks the error of a call. The helpers fail
+// the test on error.
 package testkit

@@ -29,7 +29,7 @@ func TestCertificatesRoundTrip(t *testing.T) {
 	catalog := &wire.Catalog{Departures: departures, Certificates: certificates}
 	text := catalogText(t, catalog)
 	if got, err := wire.DecodeCatalog(text); err != nil || !reflect.DeepEqual(got, catalog) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %v", got, err, catalog)
 	}
 	for n := range len(text) {
 		if _, err := wire.DecodeCatalog(text[:n]); err == nil {
@@ -38,7 +38,7 @@ func TestCertificatesRoundTrip(t *testing.T) {
 	}
 	delta := &wire.Delta{Departures: departures, Certificates: certificates}
 	if got, err := wire.DecodeDelta(deltaText(t, delta)); err != nil || !reflect.DeepEqual(got, delta) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %v", got, err, delta)
 	}
 }
 

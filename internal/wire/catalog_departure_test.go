@@ -21,7 +21,7 @@ func TestDeparturesRoundTrip(t *testing.T) {
 	catalog := &wire.Catalog{Functions: offersWith(1, nil), Departures: departures}
 	text := catalogText(t, catalog)
 	if got, err := wire.DecodeCatalog(text); err != nil || !reflect.DeepEqual(got, catalog) {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %v", got, err, catalog)
 	}
 	for n := range len(text) {
 		if _, err := wire.DecodeCatalog(text[:n]); err == nil {

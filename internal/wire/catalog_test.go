@@ -170,7 +170,7 @@ func TestCatalogTextRepairs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if o := got.Functions[0]; o.Doc != "a\uFFFDb" || o.Signature != "\uFFFD" {
-		t.Errorf("got %+v", o)
+		t.Errorf("got %+v, want Doc %q and Signature %q", o, "a\uFFFDb", "\uFFFD")
 	}
 }
 

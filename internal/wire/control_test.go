@@ -34,6 +34,6 @@ func TestAppendCancelEscapes(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if c, err := wire.DecodeCancel(got[len("kept"):]); err != nil || c.U != u {
-		t.Errorf("got %+v, %v", c, err)
+		t.Errorf("got %+v, %v; want U %v", c, err, u)
 	}
 }

@@ -98,7 +98,7 @@ func TestMisplacedLeaseIsRejected(t *testing.T) {
 func TestLeaseCannotBeDecoded(t *testing.T) {
 	v := someLease.Value()
 	if got := wire.LeaseOf(v); got != someLease {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want %v", got, someLease)
 	}
 	for _, v := range []codec.Value{{}, raw("1"), codec.Raw(missingCodec("lease"), nil)} {
 		if got := wire.LeaseOf(v); got != nil {
@@ -110,7 +110,7 @@ func TestLeaseCannotBeDecoded(t *testing.T) {
 	_, encoded := v.Codec().Append(nil, 1)
 	for what, err := range map[string]error{"Decode": v.Decode(&x), "In": inJSON, "Append": encoded} {
 		if err == nil || !strings.Contains(err.Error(), "must be fetched first") {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want the text %q", what, err, "must be fetched first")
 		}
 	}
 }
@@ -175,6 +175,6 @@ func TestFetchIsARequest(t *testing.T) {
 	}
 	_, err = wire.DecodeFrameRequest(wire.FrameHeader{Kind: wire.KindItem, ID: 1}, nil, nil)
 	if e, ok := errors.AsType[*rpcerr.Error](err); !ok || e.Message != "expected a request frame, got ITEM" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want Message %q", err, "expected a request frame, got ITEM")
 	}
 }

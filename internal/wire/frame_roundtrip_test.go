@@ -49,7 +49,7 @@ func roundTrip[T any](t *testing.T, draw *rapid.Generator[T], write func(*wire.F
 		if got, err := read(h, body[:cut:cut]); err == nil {
 			t.Fatalf("%d of %d bytes were read as %+v", cut, len(body), got)
 		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want invalid_request", err)
 		}
 		if _, err := read(h, append(slices.Clip(body), 0)); err == nil {
 			t.Fatal("a byte too many was accepted")

@@ -65,7 +65,7 @@ func TestCreditIsBounded(t *testing.T) {
 	h, body := split(t, frameBytes(&f))
 	got, err := decodeCredit(h, body)
 	if want := (credit{3, wire.MaxWindow, wire.MaxWindowBytes}); err != nil || got != want {
-		t.Errorf("got %+v, %v", got, err)
+		t.Errorf("got %+v, %v; want %v", got, err, want)
 	}
 	r := &wire.Request{
 		Stream: true, Window: math.MaxInt, WindowBytes: math.MaxInt64, Commands: []wire.Command{{Name: "f", Function: "f"}},
@@ -76,7 +76,7 @@ func TestCreditIsBounded(t *testing.T) {
 	h, body = split(t, frameBytes(&f))
 	asked, err := wire.DecodeFrameRequest(h, body, nil)
 	if err != nil || asked.Window != wire.MaxWindow || asked.WindowBytes != wire.MaxWindowBytes {
-		t.Errorf("got %+v, %v", asked, err)
+		t.Errorf("got %+v, %v; want Window %v and WindowBytes %v", asked, err, wire.MaxWindow, wire.MaxWindowBytes)
 	}
 }
 

@@ -209,7 +209,7 @@ func TestFrameKinds(t *testing.T) {
 		}
 	}
 	if got := wire.FrameKind(math.MaxUint8).String(); got != "kind 255" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %q", got, "kind 255")
 	}
 }
 
@@ -239,7 +239,7 @@ func TestUnknownCodec(t *testing.T) {
 		_, appended := got.Codec().Append(nil, 1)
 		for what, err := range map[string]error{"Decode": got.Decode(&x), "In": inJSON, "Append": appended} {
 			if err == nil || !strings.Contains(err.Error(), `"x.pack"`) || !strings.Contains(err.Error(), "WithCodec") {
-				t.Errorf("%s: %s: %v", name, what, err)
+				t.Errorf("%s: %s: %v, want the text %s and the text %q", name, what, err, `"x.pack"`, "WithCodec")
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func TestGossipRoundTrip(t *testing.T) {
 				t.Fatalf("%d of %d bytes were read as %+v, %v", cut, len(body), got, err)
 			}
 		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want invalid_request", err)
 		}
 		if _, err := wire.DecodeGossip(append(slices.Clip(body), 0)); err == nil {
 			t.Fatal("a byte too many was accepted")
@@ -79,7 +79,7 @@ func textRoundTrip[T any](t *testing.T, draw *rapid.Generator[*T], write func([]
 		if got, err := read(string(text[:cut])); err == nil {
 			t.Fatalf("%d of %d bytes were read as %+v", cut, len(text), got)
 		} else if e, ok := err.(*rpcerr.Error); !ok || e.Code != rpcerr.InvalidRequest {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want invalid_request", err)
 		}
 		if _, err := read(string(text) + "\x00"); err == nil {
 			t.Fatal("a byte too many was accepted")

@@ -54,7 +54,7 @@ func TestInputMessageLimit(t *testing.T) {
 func TestParsedRequestHasNoInput(t *testing.T) {
 	_, err := wire.ParseRequest([]byte(`{"refs":"strict","cmds":[{"name":"a","fun":"f","args":[null],"input":0}]}`))
 	if !errors.Is(err, rpcerr.InvalidRequest) || !strings.Contains(err.Error(), "WebSocket") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want invalid_request and the text %q", err, "WebSocket")
 	}
 }
 

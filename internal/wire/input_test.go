@@ -109,7 +109,7 @@ func TestMisplacedInputIsNotEncoded(t *testing.T) {
 		"decoding":   input.Decode(new(any)),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "value is an input stream") {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("%s: got %v, want the text %q", name, err, "value is an input stream")
 		}
 	}
 }

@@ -35,12 +35,12 @@ func TestRequestConstraints(t *testing.T) {
 			r, err := wire.DecodeRequest([]byte(message))
 			if test.code == 0 {
 				if err != nil || r.ClusterID != test.cluster {
-					t.Errorf("%s: %+v, %v", message, r, err)
+					t.Errorf("%s: got %+v, %v; want ClusterID %v", message, r, err, test.cluster)
 				}
 				continue
 			}
 			if e := wireError(t, err); e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != rpcerr.ExecutedNo {
-				t.Errorf("%s: %v %v", message, e, e.Details)
+				t.Errorf("%s: got %v %v, want %v, the text %v and executed no", message, e, e.Details, test.code, test.says)
 			}
 		}
 	}

@@ -113,7 +113,7 @@ func TestDecodeEnvelope(t *testing.T) {
 		` {"u":null,"role":null,"x":1} `: {},
 	} {
 		if got, err := wire.DecodeEnvelope([]byte(message)); err != nil || got != want {
-			t.Errorf("%s: got %+v, %v", message, got, err)
+			t.Errorf("%s: got %+v, %v; want %v", message, got, err, want)
 		}
 	}
 	for message, says := range map[string]string{

@@ -39,13 +39,13 @@ func TestMessagesAreUTF8(t *testing.T) {
 			}
 			e := wireError(t, err)
 			if e.Code != rpcerr.InvalidRequest || !strings.Contains(e.Message, "invalid UTF-8") {
-				t.Errorf("got %v", e)
+				t.Errorf("got %v, want invalid_request and the text %q", e, "invalid UTF-8")
 			}
 		})
 	}
 	_, err := wire.DecodeCancel([]byte("{\"u\":\"\xc3\x28\"}"))
 	if e := wireError(t, err); e.Message != "malformed JSON at byte 7: invalid UTF-8" {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want Message %q", e, "malformed JSON at byte 7: invalid UTF-8")
 	}
 }
 

@@ -107,7 +107,7 @@ func TestDeepNesting(t *testing.T) {
 	for _, open := range []string{"[", `{"a":`, `[{"a":`} {
 		_, err := wire.DecodeRequest([]byte(`{"role":"rpc","u":"1","cmds":` + strings.Repeat(open, 100_000)))
 		if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted || e.Details["limit"] != "depth" {
-			t.Errorf("%s: got %v", open, e)
+			t.Errorf("%s: got %v, want resource_exhausted and limit %q", open, e, "depth")
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestNestingKnowsItsFunctions(t *testing.T) {
 		"from an older release": {(&Nesting{Calls: 1}).Enter("inner"), "other", true},
 	} {
 		if got := row.nesting.MayInclude(row.function); got != row.want {
-			t.Errorf("%s: got %v", name, got)
+			t.Errorf("%s: got %v, want %v", name, got, row.want)
 		}
 	}
 }

@@ -136,7 +136,7 @@ func TestExtends(t *testing.T) {
 		`{"u":"1","r":{"a":{"b":1}},"error":null,"levels":[{"n":1},{}]}`:               false,
 	} {
 		if got := extends(t, message, today); got != want {
-			t.Errorf("%s: got %v", today, got)
+			t.Errorf("%s: got %v, want %v", today, got, want)
 		}
 	}
 }

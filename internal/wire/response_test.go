@@ -142,7 +142,7 @@ func TestAccumulatedBounded(t *testing.T) {
 	}
 	out, err := wire.AppendResponse(nil, r, limit)
 	if e := wireError(t, err); e.Code != rpcerr.ResourceExhausted {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want resource_exhausted", e)
 	}
 	if cap(out) > 2*limit {
 		t.Errorf("%d bytes were allocated", cap(out))
@@ -179,7 +179,7 @@ func TestUnencodableResult(t *testing.T) {
 		_, err := wire.AppendResponse(nil, r, 0)
 		e := wireError(t, err)
 		if e.Code != rpcerr.Internal || e.Command != "bad" || !strings.Contains(e.Message, "cannot encode result as JSON") {
-			t.Errorf("%s: got %v, %v", name, e, e.Details)
+			t.Errorf("%s: got %v, %v; want internal, Command %q and the text %q", name, e, e.Details, "bad", "cannot encode result as JSON")
 		}
 	}
 	_, err = wire.AppendResponse(nil, &wire.Response{U: "1", Summary: &wire.Summary{AverageLevelTimeMS: math.NaN()}}, 0)

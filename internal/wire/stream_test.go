@@ -73,7 +73,7 @@ func TestAppendItemLimit(t *testing.T) {
 		_, err = s.Append([]byte("kept"), n, item)
 		e, ok := err.(*rpcerr.Error)
 		if !ok || e.Code != rpcerr.ResourceExhausted {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want resource_exhausted", err)
 		}
 		if diff := cmp.Diff(map[string]any{"limit": "message_bytes", "max": size - 1}, e.Details); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
@@ -95,7 +95,7 @@ func TestAppendItemCodecs(t *testing.T) {
 	for says, v := range map[string]codec.Value{"cannot encode stream item as JSON": nan, "held by another node": someLease.Value()} {
 		_, err := s.Append(nil, 0, v)
 		if e := wireError(t, err); e.Code != rpcerr.Internal || !strings.Contains(e.Message, says) || e.Command != "c" {
-			t.Errorf("got %v, %v", e, e.Details)
+			t.Errorf("got %v, %v; want internal, the text %v and Command %q", e, e.Details, says, "c")
 		}
 	}
 }
@@ -106,7 +106,7 @@ func TestAppendEventNumbers(t *testing.T) {
 		for _, event := range []*wire.Event{{Name: "c", AtMS: n}, {Name: "c", What: wire.EventFailed, DurationMS: n}} {
 			_, err := wire.AppendEvent(nil, "1", event)
 			if e := wireError(t, err); e.Code != rpcerr.Internal || e.Command != "c" {
-				t.Errorf("%v: got %v, %v", n, e, e.Details)
+				t.Errorf("%v: got %v, %v; want internal and Command %q", n, e, e.Details, "c")
 			}
 		}
 	}

@@ -62,7 +62,7 @@ func TestWrongToken(t *testing.T) {
 	_, err = nodetest.Connect(t, s.URL(), mpreg.WithToken("eve")).Call(t.Context(), "echo", 1)
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedNo || !strings.Contains(e.Message, "401") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want executed no and the text %q", err, "401")
 	}
 	if strings.Contains(err.Error(), "/etc/tokens") {
 		t.Errorf("the refused is told too much: %v", err)
@@ -163,7 +163,7 @@ func TestMissingToken(t *testing.T) {
 	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Code != mpreg.Unauthenticated || e.Executed != mpreg.ExecutedNo {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want unauthenticated and executed no", err)
 	}
 }
 
@@ -172,12 +172,12 @@ func TestMissingToken(t *testing.T) {
 func TestAuthWithoutAuthenticator(t *testing.T) {
 	s := nodetest.Serve(t, mpreg.Config{})
 	if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, s.URL(), mpreg.WithToken("x")), "echo", 1); err != nil || got != 1 {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("got %v, %v; want 1", got, err)
 	}
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"auth","u":"0","token":"x"}`)
 	if a := ws.Receive(); a.U != "0" || a.Error != nil {
-		t.Errorf("got %s", a.Text)
+		t.Errorf("got %s, want U %q", a.Text, "0")
 	}
 	ws.Alive()
 }

@@ -28,7 +28,7 @@ func TestInterruptedAuthorizer(t *testing.T) {
 			s.Observe(func(_ context.Context, e mpreg.Event) { failed <- e.Err }, mpreg.CommandFailed)
 			_, _ = nodetest.Connect(t, s.URL()).Call(ctx, "echo", 1)
 			if e := nodetest.AsError(t, testkit.Within(t, "the failure", failed)); !errors.Is(e, mpreg.Canceled) || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("got %v", e)
+				t.Errorf("got %v, want canceled and executed no", e)
 			}
 		})
 	}

@@ -83,7 +83,7 @@ func TestEntryAuthorizer(t *testing.T) {
 		t.Helper()
 		_, err := c.Call(t.Context(), function)
 		if e := nodetest.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo || e.Node != "gateway" {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want permission_denied, executed no and Node %q", what, err, "gateway")
 		}
 	}
 	denied("at payroll", c.With(mpreg.At("payroll")), "rows")

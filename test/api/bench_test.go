@@ -121,7 +121,7 @@ func echo(ctx context.Context, b *testing.B, c *mpreg.Client, callers int) {
 			for begun.Add(1) <= int64(b.N) {
 				got, err := mpreg.Call[payload](ctx, c, "typed", want)
 				if err != nil || got != want {
-					b.Errorf("got %v, %v", got, err)
+					b.Errorf("got %v, %v; want %v", got, err, want)
 				}
 			}
 		})
@@ -146,7 +146,7 @@ func BenchmarkGraph(b *testing.B) {
 				response, err := row.client.Do(b.Context(), r)
 				testkit.Must(b, err)
 				if n, err := mpreg.Get[int](response, last); err != nil || n != 4 {
-					b.Fatalf("got %d, %v", n, err)
+					b.Fatalf("got %d, %v; want 4", n, err)
 				}
 			}
 		})

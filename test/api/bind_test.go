@@ -106,7 +106,7 @@ func TestBindRejects(t *testing.T) {
 		"its own error type": bind[func(context.Context) (int, *mpreg.Error)](c),
 	} {
 		if err == nil || !strings.Contains(err.Error(), `binding "f"`) || !strings.Contains(err.Error(), "func(context.Context, A...)") {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want the text %s and the text %q", name, err, `binding "f"`, "func(context.Context, A...)")
 		}
 	}
 }

@@ -12,7 +12,7 @@ func TestMustRegister(t *testing.T) {
 	r.MustRegister("f", func() {})
 	defer func() {
 		if got, ok := recover().(error); !ok || got.Error() != `mpreg: registering "f": already registered without locs` {
-			t.Errorf("got %v", got)
+			t.Errorf("got %v, want %s", got, `mpreg: registering "f": already registered without locs`)
 		}
 	}()
 	r.MustRegister("f", func() {})

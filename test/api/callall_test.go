@@ -109,7 +109,7 @@ func TestCallAllIsConcurrent(t *testing.T) {
 		}
 		for r, err := range mpreg.CallAll[int](t.Context(), client, "wait") {
 			if err != nil || r.Value != 2 {
-				t.Errorf("got %v, %v", r, err)
+				t.Errorf("got %v, %v; want 2", r, err)
 			}
 			break
 		}
@@ -147,7 +147,7 @@ func TestCallAllFails(t *testing.T) {
 			for r, err := range mpreg.CallAll[int](row.ctx, row.client, row.fn) {
 				pairs++
 				if !errors.Is(err, row.code) || r.Node != row.node || r.Value != 0 || !strings.Contains(err.Error(), row.says) {
-					t.Errorf("got %+v, %v", r, err)
+					t.Errorf("got %+v, %v; want %v, Node %v, 0 and the text %v", r, err, row.code, row.node, row.says)
 				}
 			}
 			if pairs != 1 {

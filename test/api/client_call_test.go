@@ -113,7 +113,7 @@ func testCallEnd(t *testing.T, row callEnd, relayed bool, network testkit.Networ
 	briefCalls(t, client) // the link is still usable
 	if row.want == nil {
 		if got.Err != nil || got.Value != "is called back" {
-			t.Errorf("got %q, %v", got.Value, got.Err)
+			t.Errorf("got %q, %v; want %q", got.Value, got.Err, "is called back")
 		}
 		return
 	}

@@ -38,13 +38,6 @@ func clientFor(t *testing.T, s *mpreg.Server, r *http.Request) *mpreg.Client {
 	return client
 }
 
-func wantOutcome(t *testing.T, err error, code mpreg.Code, executed mpreg.Executed) {
-	t.Helper()
-	if e := nodetest.AsError(t, err); e.Code != code || e.Executed != executed {
-		t.Errorf("got %v, want %v with executed %v", err, code, executed)
-	}
-}
-
 // namedByToken accepts every token, as the name of its holder.
 func namedByToken(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 	return mpreg.Identity{Name: c.Token, Claims: map[string]string{"team": "blue"}, Node: c.Token == "node"}, nil
@@ -95,7 +88,7 @@ func TestClientForRejects(t *testing.T) {
 				r.Host = tt.host
 			}
 			client, err := tt.server.ClientFor(r)
-			wantOutcome(t, err, tt.want, mpreg.ExecutedNo)
+			testkit.WantError(t, "call", err, tt.want, mpreg.ExecutedNo)
 			if client != nil {
 				t.Error("got a client too")
 			}
@@ -122,7 +115,7 @@ func TestClientForCertificate(t *testing.T) {
 			r := sentBy(t.Context(), "")
 			for _, r.TLS = range []*tls.ConnectionState{nil, {PeerCertificates: chain}} {
 				_, err := s.ClientFor(r)
-				wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+				testkit.WantError(t, "call", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 			}
 			r.TLS.VerifiedChains = [][]*x509.Certificate{chain}
 			if name, err := mpreg.Call[string](t.Context(), clientFor(t, s, r), "caller"); name != "ann" {
@@ -189,9 +182,9 @@ func TestClientForAfterHandle(t *testing.T) {
 		// The context alone proves nothing: not for other credentials, and not to another node.
 		wantCaller(sentBy(r.Context(), "bob"), "bob", 2)
 		_, err := s.ClientFor(sentBy(r.Context(), ""))
-		wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+		testkit.WantError(t, "call", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 		_, err = other.ClientFor(r)
-		wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+		testkit.WantError(t, "call", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 		r.Header.Set("Authorization", "Bearer eve")
 		wantCaller(r, "eve", 3)
 		w.WriteHeader(http.StatusNoContent)
@@ -219,7 +212,7 @@ func TestClientForEndsWithRequest(t *testing.T) {
 				t.Errorf("got %v, want %v", err, code)
 			}
 			_, err := client.Call(t.Context(), "caller")
-			wantOutcome(t, err, code, mpreg.ExecutedNo)
+			testkit.WantError(t, "call", err, code, mpreg.ExecutedNo)
 			cancel()
 		}
 	})
@@ -255,7 +248,7 @@ func TestClientForExpiry(t *testing.T) {
 				testkit.Pass(time.Second)
 				for _, client := range []*mpreg.Client{busy, idle} {
 					_, err := client.Call(t.Context(), "caller")
-					wantOutcome(t, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+					testkit.WantError(t, "call", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 				}
 				testkit.Must(t, running.Err())
 
@@ -295,7 +288,7 @@ func TestClientForBeforeServe(t *testing.T) {
 	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://localhost/rpc"))
 	client := clientFor(t, s, sentBy(t.Context(), ""))
 	_, err := client.Call(t.Context(), "echo", 1)
-	wantOutcome(t, err, mpreg.Unavailable, mpreg.ExecutedNo)
+	testkit.WantError(t, "call", err, mpreg.Unavailable, mpreg.ExecutedNo)
 
 	stop := nodetest.Run(t, s)
 	testkit.Must(t, client.Ready(t.Context()))
@@ -305,7 +298,7 @@ func TestClientForBeforeServe(t *testing.T) {
 
 	testkit.Must(t, stop())
 	_, err = client.Call(t.Context(), "echo", 1)
-	wantOutcome(t, err, mpreg.Unavailable, mpreg.ExecutedNo)
+	testkit.WantError(t, "call", err, mpreg.Unavailable, mpreg.ExecutedNo)
 }
 
 func BenchmarkClientFor(b *testing.B) {

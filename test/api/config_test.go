@@ -223,7 +223,7 @@ func TestNewServerRejects(t *testing.T) {
 		{Resources: []string{strings.Repeat("r", 300)}},
 	} {
 		if _, err := mpreg.NewServer(cfg); err == nil || !strings.Contains(strings.ToLower(err.Error()), "resources") {
-			t.Errorf("%q: %v", cfg.Resources, err)
+			t.Errorf("%q: got %v, want the text %q", cfg.Resources, err, "resources")
 		}
 	}
 	for _, host := range []string{"", "127.0.0.1", "::1", "localhost", "node-1.example.com"} {

@@ -122,7 +122,7 @@ func TestTokenFile(t *testing.T) {
 		"no token": nil, "another one": mpreg.WithToken("new"), "a part": mpreg.WithToken("ol"), "the comment": mpreg.WithToken("# of the cluster"),
 	} {
 		if err := call(option); !errors.Is(err, mpreg.Unauthenticated) {
-			t.Errorf("%s: %v", wrong, err)
+			t.Errorf("%s: got %v, want unauthenticated", wrong, err)
 		}
 	}
 	testkit.Must(t, call(shown))

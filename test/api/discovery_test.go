@@ -100,7 +100,7 @@ func TestDiscoveryNeedsAuthorization(t *testing.T) {
 		c.Node(0).Kill()
 		testkit.Pass(time.Minute)
 		if _, err := client.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want unavailable", err)
 		}
 	})
 }
@@ -155,7 +155,7 @@ func TestForeignNodeAtAnAddress(t *testing.T) {
 		testkit.Pass(10 * time.Second)
 		for _, client := range []*mpreg.Client{told, given} {
 			if _, err := client.Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), `"theirs"`) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want unavailable and the text %s", err, `"theirs"`)
 			}
 		}
 		c.Node(2).Restart()

@@ -90,7 +90,7 @@ func TestDrainUnderLoad(t *testing.T) {
 				}
 				var e *mpreg.Error
 				if !errors.As(err, &e) || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo {
-					t.Errorf("got %v", err)
+					t.Errorf("got %v, want unavailable and executed no", err)
 				}
 				return
 			}

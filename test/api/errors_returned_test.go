@@ -36,7 +36,7 @@ func TestErrorsReturnedInOtherWays(t *testing.T) {
 	} {
 		for way, c := range map[string]*mpreg.Client{"socket": nodetest.Connect(t, s.URL()), "node": s.Client()} {
 			if _, err := c.Call(t.Context(), name); !errors.Is(err, row.code) || !strings.Contains(err.Error(), row.says) {
-				t.Errorf("%s, %s: %v", way, name, err)
+				t.Errorf("%s, %s: got %v; want %v and the text %v", way, name, err, row.code, row.says)
 			}
 		}
 	}

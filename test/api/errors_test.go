@@ -50,7 +50,7 @@ func TestErrorIs(t *testing.T) {
 	for code, name := range codes {
 		wrapped := fmt.Errorf("wrapped: %w", mpreg.Errorf(code, "x: %w", io.EOF))
 		if code.String() != name || code.Error() != "mpreg: "+name {
-			t.Errorf("%d: %s, %s", int(code), code.String(), code.Error())
+			t.Errorf("%d: %s, %s; want %v and %q", int(code), code.String(), code.Error(), name, "mpreg: "+name)
 		}
 		for other := range codes {
 			if errors.Is(wrapped, other) != (other == code) {
@@ -109,7 +109,7 @@ func TestNestedErrorIsPropagated(t *testing.T) {
 			_, err := c.Call(t.Context(), row.fn, row.inner)
 			var e *mpreg.Error
 			if !errors.As(err, &e) || e.Code != row.code || e.Message != row.message {
-				t.Fatalf("%s: %s: %v", way, row.fn, err)
+				t.Fatalf("%s: %s: %v, want %v and Message %v", way, row.fn, err, row.code, row.message)
 			}
 			if e.Executed != mpreg.ExecutedYes || e.Function != row.fn || e.Command != row.fn || e.Node != "n1" {
 				t.Errorf("%s: %s: not about the function that passed it on: %v", way, row.fn, err)
@@ -154,7 +154,7 @@ func TestExecutedOfInterceptors(t *testing.T) {
 	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "pay")
 	var e *mpreg.Error
 	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedYes || e.Function != "pay" || e.Code != mpreg.NotFound {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want executed yes, Function %q and not_found", err, "pay")
 	}
 }
 
@@ -177,6 +177,6 @@ func TestForeignCause(t *testing.T) {
 func TestErrorfWrapsSeveral(t *testing.T) {
 	err := mpreg.Errorf(2001, "%w, and then %w", io.EOF, io.ErrClosedPipe)
 	if !errors.Is(err, io.EOF) || !errors.Is(err, io.ErrClosedPipe) || err.Message != "EOF, and then io: read/write on closed pipe" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v, %v and Message %q", err, io.EOF, io.ErrClosedPipe, "EOF, and then io: read/write on closed pipe")
 	}
 }

@@ -41,7 +41,7 @@ func TestDeadline(t *testing.T) {
 				start := time.Now()
 				_, err := client.With(mpreg.Timeout(3*time.Second)).Call(t.Context(), fn)
 				if !errors.Is(err, mpreg.DeadlineExceeded) || !errors.Is(err, context.DeadlineExceeded) {
-					t.Errorf("%s: %v", fn, err)
+					t.Errorf("%s: got %v, want deadline_exceeded and %v", fn, err, context.DeadlineExceeded)
 				}
 				if took := time.Since(start).Round(10 * time.Millisecond); took != 3*time.Second {
 					t.Errorf("%s: took %v of fake time", fn, took)

@@ -169,7 +169,7 @@ func TestShapes(t *testing.T) {
 		} {
 			_, err := c.Call(t.Context(), row.fn, row.args...)
 			if !errors.Is(err, mpreg.InvalidArgument) {
-				t.Fatalf("%s: %s%v: %v", way, row.fn, row.args, err)
+				t.Fatalf("%s: %s%v: %v, want invalid_argument", way, row.fn, row.args, err)
 			}
 			for _, says := range row.says {
 				if !strings.Contains(err.Error(), says) {

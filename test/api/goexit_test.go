@@ -68,7 +68,7 @@ func TestGoexitNamesCommand(t *testing.T) {
 			ws.Send(testkit.Request(cmds))
 			a := ws.Receive()
 			if a.Error == nil || a.Error.Code != int(mpreg.Internal) || a.Error.Details["command"] != "x" || a.Error.Details["function"] != "exit" {
-				t.Errorf("got %s", a.Text)
+				t.Errorf("got %s, want internal, command %q and function %q", a.Text, "x", "exit")
 			}
 			ws.Alive()
 		})

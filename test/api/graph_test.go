@@ -208,7 +208,7 @@ func TestForeignCommand(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("echo", arg)
 			if _, err := s.Client().Do(t.Context(), r); err == nil || !strings.Contains(err.Error(), "another request") {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want the text %q", err, "another request")
 			}
 		})
 	}
@@ -274,6 +274,6 @@ func TestParsedRequest(t *testing.T) {
 		t.Error(diff)
 	}
 	if _, err := mpreg.ParseRequest([]byte(`{"cmds":3}`)); err == nil || !strings.Contains(err.Error(), "cmds") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the text %q", err, "cmds")
 	}
 }

@@ -215,7 +215,7 @@ func TestInterceptorChangesAndFails(t *testing.T) {
 	c := near.Client().With(mpreg.At("a", "b"))
 	for range 20 { // the first call begins at this node
 		if got, err := mpreg.Call[string](t.Context(), c, "f", 1); err != nil || got != "ff[a b] [1] ff[a b]" {
-			t.Fatalf("%s, %v", got, err)
+			t.Fatalf("got %s, %v; want %q", got, err, "ff[a b] [1] ff[a b]")
 		}
 	}
 }
@@ -262,7 +262,7 @@ func TestClientInterceptor(t *testing.T) {
 	}
 	for fn, want := range map[string]string{"offline": "42", "nowhere": `"nobody"`} {
 		if v, err := c.Call(t.Context(), fn); err != nil || v.String() != want {
-			t.Errorf("%s: %s, %v", fn, v, err)
+			t.Errorf("%s: got %s, %v; want %v", fn, v, err, want)
 		}
 	}
 	if _, err := c.Call(t.Context(), "refused"); !errors.Is(err, mpreg.Failed) || !strings.Contains(err.Error(), "not from here") {
@@ -300,7 +300,7 @@ func TestSharedError(t *testing.T) {
 		callers.Go(func() {
 			_, err := c.Call(t.Context(), fn)
 			if e := new(mpreg.Error); !errors.As(err, &e) || e.Code != 2001 || e.Executed != want {
-				t.Errorf("%s: %v", fn, err)
+				t.Errorf("%s: got %v, want 2001 and %v", fn, err, want)
 			}
 		})
 	}
@@ -333,6 +333,6 @@ func TestLabelProfiles(t *testing.T) {
 		return label
 	}))
 	if got, err := mpreg.Call[string](t.Context(), s.Client(), "label"); got != "label" || err != nil {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "label")
 	}
 }

@@ -138,7 +138,7 @@ func TestOpenAPIDescribesPartialAnswers(t *testing.T) {
 		testkit.Must(t, validate(run.RequestBody.Content["application/json"].Schema, request))
 		got := posted(t, s.URL(), "/run?envelope", request)
 		if err := validate(document.Components.Schemas["Envelope"], got.Body); err != nil || got.Status != http.StatusOK {
-			t.Errorf("%+v: %v", got, err)
+			t.Errorf("%+v: got %v, want Status %v", got, err, http.StatusOK)
 		}
 	}
 }

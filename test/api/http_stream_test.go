@@ -173,7 +173,7 @@ func TestHTTPItemsAreCompacted(t *testing.T) {
 		got, err := h.readStream("raw", accept)
 		rest, ok := strings.CutPrefix(got, fmt.Sprintf(format+format+format, `"a \" b"`, `[1,2]`, `{"a b":1}`))
 		if !ok || !strings.Contains(rest, "cannot encode stream item as JSON") || err == nil {
-			t.Errorf("got %q, %v", got, err)
+			t.Errorf("got %q, %v; want the text %q", got, err, "cannot encode stream item as JSON")
 		}
 	})
 }

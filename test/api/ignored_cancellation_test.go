@@ -42,7 +42,7 @@ func TestFunctionIgnoresContext(t *testing.T) {
 			cl := client(c.Node(0)).With(mpreg.Timeout(time.Second))
 			for _, fn := range []string{"stubborn", "heeds", "stubborn"} {
 				if _, err := cl.Call(t.Context(), fn); !errors.Is(err, mpreg.DeadlineExceeded) {
-					t.Errorf("%s: %s: %v", way, fn, err)
+					t.Errorf("%s: %s: %v, want deadline_exceeded", way, fn, err)
 				}
 			}
 			testkit.Pass(2 * time.Second)
@@ -127,7 +127,7 @@ func TestResultAfterTimeoutIsDropped(t *testing.T) {
 		for range 100 {
 			for way, client := range map[string]*mpreg.Client{"within the node": node.Server().Client(), "over a link": node.Client()} {
 				if v, err := client.With(mpreg.Timeout(time.Second)).Call(t.Context(), "partial"); !errors.Is(err, mpreg.DeadlineExceeded) {
-					t.Fatalf("%s: got %v, %v", way, v, err)
+					t.Fatalf("%s: got %v, %v; want deadline_exceeded", way, v, err)
 				}
 			}
 			response := httptest.NewRecorder()

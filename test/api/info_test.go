@@ -107,7 +107,7 @@ func TestFromContextOutside(t *testing.T) {
 	for what, err := range map[string]error{"Call": callErr, "Do": doErr} {
 		var e *mpreg.Error
 		if !errors.As(err, &e) || e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want unavailable and executed no", what, err)
 		}
 	}
 	if err := c.Ready(t.Context()); !errors.Is(err, mpreg.Unavailable) {

@@ -89,11 +89,11 @@ func TestInputAmongOtherParameters(t *testing.T) {
 			return sum + len(more), err
 		})
 		if got, err := mpreg.Call[int](t.Context(), c, "f", count(3), "a", "b"); got != 5 || err != nil {
-			t.Errorf("got %d, %v", got, err)
+			t.Errorf("got %d, %v; want 5", got, err)
 		}
 		for _, args := range [][]any{{}, {nil, count(3)}, {mpreg.Kwargs{"in": count(3)}}} {
 			_, err := c.Call(t.Context(), "f", args...)
-			wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+			testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestInputRangedTwice(t *testing.T) {
 			return first + second
 		})
 		_, err := c.Call(t.Context(), "f", count(3))
-		wantInputFailure(t, err, mpreg.Internal, mpreg.ExecutedYes)
+		testkit.WantError(t, "upload", err, mpreg.Internal, mpreg.ExecutedYes)
 	})
 }
 
@@ -166,7 +166,7 @@ func TestInputWrapsRegisteredError(t *testing.T) {
 		register(sumInput)
 		_, err := c.Call(t.Context(), "f", func(yield func(int, error) bool) { yield(0, errInputRegistered) })
 		if !errors.Is(err, errInputRegistered) || !errors.Is(err, mpreg.Canceled) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want %v and canceled", err, errInputRegistered)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestInputItemAboveRelayedLimit(t *testing.T) {
 		})
 		cluster.WaitConverged()
 		_, err := cluster.Node(1).Client().Call(t.Context(), "f", slices.Values([][]byte{{1}, make([]byte, 150<<10)}))
-		wantInputFailure(t, err, mpreg.ResourceExhausted, mpreg.ExecutedYes)
+		testkit.WantError(t, "upload", err, mpreg.ResourceExhausted, mpreg.ExecutedYes)
 		if <-ended == nil {
 			t.Error("the function saw a clean end")
 		}

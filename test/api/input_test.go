@@ -52,13 +52,6 @@ func sumInput(in iter.Seq2[int, error]) (sum int, err error) {
 	return sum, nil
 }
 
-func wantInputFailure(t *testing.T, err error, code mpreg.Code, executed mpreg.Executed) {
-	t.Helper()
-	if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Code != code || e.Executed != executed {
-		t.Fatalf("got %v, want %v with executed %v", err, code, executed)
-	}
-}
-
 func TestInputArguments(t *testing.T) {
 	onInputPaths(t, func(t *testing.T, register func(any), c *mpreg.Client) {
 		register(sumInput)
@@ -78,17 +71,17 @@ func TestInputArguments(t *testing.T) {
 			}
 		}
 		_, err := c.Call(t.Context(), "f", "text")
-		wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+		testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
 		_, err = c.Call(t.Context(), "f", count(1), count(1))
-		wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+		testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
 		_, err = c.Call(t.Context(), "echo", count(1))
-		wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+		testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
 		_, err = c.Call(t.Context(), "f", slices.Values([]any{1, "two"}))
-		wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedYes)
+		testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedYes)
 		_, err = c.Call(t.Context(), "f", slices.Values([]any{1, func() {}}))
-		wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedYes)
+		testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedYes)
 		for _, err := range c.CallAll(t.Context(), "f", count(1)) {
-			wantInputFailure(t, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+			testkit.WantError(t, "upload", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
 		}
 	})
 }

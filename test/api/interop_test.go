@@ -147,7 +147,7 @@ func interopInputStream(t *testing.T, register func(string, any), c *mpreg.Clien
 		requests = append(requests, blobRequest{Data: blob(size)})
 	}
 	if got, err := mpreg.Call[[]int](t.Context(), c, "f", slices.Values(requests)); err != nil || !slices.Equal(got, interopSizes) {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("got %v, %v; want %v", got, err, interopSizes)
 	}
 }
 
@@ -264,7 +264,7 @@ func interopUnknown(name string) interopCase {
 	return func(t *testing.T, register func(string, any), c *mpreg.Client) {
 		register("f", replyBlob)
 		_, err := c.Call(t.Context(), name, blobRequest{})
-		wantInputFailure(t, err, mpreg.NotFound, mpreg.ExecutedNo)
+		testkit.WantError(t, "upload", err, mpreg.NotFound, mpreg.ExecutedNo)
 	}
 }
 

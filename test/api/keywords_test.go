@@ -167,7 +167,7 @@ func TestKeywordsRejected(t *testing.T) {
 			_, err := c.Call(t.Context(), row.fn, row.args...)
 			var e *mpreg.Error
 			if !errors.As(err, &e) || e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("%s: %s%v: %v", way, row.fn, row.args, err)
+				t.Errorf("%s: %s%v: %v, want invalid_argument and executed no", way, row.fn, row.args, err)
 				continue
 			}
 			if !strings.Contains(e.Message, row.says) {
@@ -203,7 +203,7 @@ func TestKeywordsOnTheWire(t *testing.T) {
 		{`"fun":"opt","kwargs":{"ID":"12","N":4}`, `6`},
 	} {
 		if got := ws.Results(testkit.Request(`{"name":"a",` + row.cmd + `}`)); got != `{"a":`+row.want+`}` {
-			t.Errorf("%s: got %s", row.cmd, got)
+			t.Errorf("%s: got %s, want %s", row.cmd, got, `{"a":`+row.want+`}`)
 		}
 	}
 }
@@ -219,7 +219,7 @@ func TestBrokenTextInKeywords(t *testing.T) {
 		for fn, key := range map[string]string{"all": "x", "one": "X"} {
 			got, err := c.Call(t.Context(), fn, mpreg.Kwargs{key: half})
 			if !errors.Is(err, mpreg.InvalidArgument) || !strings.Contains(err.Error(), "unpaired surrogate") {
-				t.Errorf("%s: %s: got %s, %v", way, fn, got, err)
+				t.Errorf("%s: %s: got %s, %v; want invalid_argument and the text %q", way, fn, got, err, "unpaired surrogate")
 			}
 		}
 	}

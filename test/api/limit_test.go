@@ -47,18 +47,14 @@ func occupy(t *testing.T, s *mpreg.Server, c *mpreg.Client, n int) (leave func()
 func refusedFor(t *testing.T, c *mpreg.Client, limit string, most int) {
 	t.Helper()
 	_, err := c.Call(t.Context(), "echo", 1)
-	var e *mpreg.Error
-	if !errors.As(err, &e) || e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo ||
-		e.Details["limit"] != limit || fmt.Sprint(e.Details["max"]) != fmt.Sprint(most) {
-		t.Errorf("want refused for %s, got %v, details %v", limit, err, e.Details)
-	}
+	testkit.WantError(t, "call beyond the limit", err, mpreg.ResourceExhausted, mpreg.ExecutedNo, "limit", limit, "max", most)
 }
 
 // fine checks that a call of c succeeds.
 func fine(t *testing.T, c *mpreg.Client) {
 	t.Helper()
 	if got, err := mpreg.Call[int](t.Context(), c, "echo", 1); err != nil || got != 1 {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("got %v, %v; want 1", got, err)
 	}
 }
 
@@ -136,7 +132,7 @@ func TestNestedWhenFull(t *testing.T) {
 	c := nodetest.Connect(t, s.URL())
 	leave := occupy(t, s, c, 2)
 	if n, err := mpreg.Call[int](t.Context(), c, "down", 9); n != 9 || err != nil {
-		t.Errorf("got %d, %v", n, err)
+		t.Errorf("got %d, %v; want 9", n, err)
 	}
 	if _, err := mpreg.Call[int](t.Context(), c, "down", 10); !errors.Is(err, mpreg.ResourceExhausted) {
 		t.Errorf("without end: %v", err)

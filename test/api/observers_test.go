@@ -170,7 +170,7 @@ func TestObserveLater(t *testing.T) {
 		}
 	}
 	if want := []mpreg.EventKind{mpreg.RequestStarted, mpreg.CommandStarted, mpreg.CommandFinished, mpreg.RequestEnded}; !slices.Equal(kinds, want) {
-		t.Errorf("got %v", kinds)
+		t.Errorf("got %v, want %v", kinds, want)
 	}
 }
 

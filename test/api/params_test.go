@@ -139,7 +139,7 @@ func TestParamsInGraphs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := mpreg.Get[string](response, last); got != "a>b:5" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "a>b:5")
 	}
 }
 

@@ -72,7 +72,7 @@ func TestPlainMessagesNeedNoImport(t *testing.T) {
 		}
 		for _, arg := range []any{mpreg.Kwargs{"go_package": "p"}, &descriptorpb.FileOptions{GoPackage: new("p")}} {
 			if got, err := mpreg.Call[string](ctx, client, "options", arg); err != nil || got != "p" {
-				t.Errorf("%s: got %q, %v", cdc.Name(), got, err)
+				t.Errorf("%s: got %q, %v; want %q", cdc.Name(), got, err, "p")
 			}
 		}
 	}
@@ -136,7 +136,7 @@ func TestCustomCodecIsNotHeldToJSON(t *testing.T) {
 	}
 	got, err := mpreg.Call[gobOnly](ctx, client, "at", field{Values: map[point]complex128{{1, 2}: 2i}}, gobOnly{"a"})
 	if err != nil || got.text != "a!!" {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("got %v, %v; want text %q", got, err, "a!!")
 	}
 	if d := s.Describe("at"); len(d) != 1 || len(d[0].Params) != 2 {
 		t.Errorf("described as %v", d)

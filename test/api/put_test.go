@@ -79,7 +79,7 @@ func TestPutInvalidPath(t *testing.T) {
 		r := mpreg.NewRequest()
 		r.Add("echo", putOptions{}).Put("image", from)
 		if _, err := c.Do(t.Context(), r); !errors.Is(err, mpreg.InvalidRequest) {
-			t.Errorf("%T: %v", from, err)
+			t.Errorf("%T: got %v, want invalid_request", from, err)
 		}
 	}
 	r := mpreg.NewRequest()

@@ -25,7 +25,7 @@ func TestMisplacedCommands(t *testing.T) {
 	cmd := r.Add("echo", 1)
 	for _, arg := range []any{cmd, *cmd, cmd.Field("x"), []any{cmd}} {
 		if _, err := c.Call(t.Context(), "echo", arg); !errors.Is(err, mpreg.InvalidArgument) {
-			t.Errorf("%T: %v", arg, err)
+			t.Errorf("%T: got %v, want invalid_argument", arg, err)
 		}
 	}
 	r.Add("echo", *cmd).Named("copy")
@@ -52,7 +52,7 @@ func TestValueOfLaterCommand(t *testing.T) {
 	resp, err := s.Client().Do(t.Context(), r)
 	testkit.Must(t, err)
 	if _, err := mpreg.Get[int](resp, r.Add("echo", 2)); !errors.Is(err, mpreg.NotFound) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want not_found", err)
 	}
 }
 
@@ -155,7 +155,7 @@ func TestArgumentsBesideReferences(t *testing.T) {
 	resp, err := c.Do(t.Context(), r)
 	testkit.Must(t, err)
 	if got, err := mpreg.Get[string](resp, last); got != "[]uint8 float64" || err != nil {
-		t.Errorf("got %s, %v", got, err)
+		t.Errorf("got %s, %v; want %q", got, err, "[]uint8 float64")
 	}
 }
 
@@ -173,7 +173,7 @@ func TestWithinArgumentWithReference(t *testing.T) {
 		testkit.Must(t, err)
 		want := `[]interface {}{[]uint8{0x72, 0x61, 0x77}, 8, +Inf, "null", map[interface {}]interface {}{5:7}}`
 		if got, err := mpreg.Get[string](resp, shown); got != want || err != nil {
-			t.Errorf("%s: got %s, %v", own.Name(), got, err)
+			t.Errorf("%s: got %s, %v; want %v", own.Name(), got, err, want)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func TestArgumentsThatWouldArriveEmpty(t *testing.T) {
 			r := mpreg.NewRequest()
 			r.Add("echos", arg, r.Add("echo", 1))
 			if _, err := client.Do(t.Context(), r); !errors.Is(err, mpreg.InvalidArgument) {
-				t.Errorf("%s, %T: %v", c.Name(), arg, err)
+				t.Errorf("%s, %T: got %v; want invalid_argument", c.Name(), arg, err)
 			}
 		}
 	}
@@ -263,7 +263,7 @@ func TestArgumentWithinItself(t *testing.T) {
 	r := mpreg.NewRequest()
 	r.Add("echo", list)
 	if _, err := c.Do(t.Context(), r); !errors.Is(err, mpreg.InvalidArgument) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want invalid_argument", err)
 	}
 }
 
@@ -276,7 +276,7 @@ func TestCommandOutsideRequest(t *testing.T) {
 		client := nodetest.Connect(t, s.URL(), mpreg.WithCodec(c))
 		for _, args := range [][]any{{command}, {[]any{command.Field("x")}}, {mpreg.Kwargs{"arg": command}}} {
 			if _, err := client.Call(t.Context(), "echo", args...); !errors.Is(err, mpreg.InvalidArgument) {
-				t.Errorf("%s, %T: %v", c.Name(), args[0], err)
+				t.Errorf("%s, %T: got %v; want invalid_argument", c.Name(), args[0], err)
 			}
 		}
 	}

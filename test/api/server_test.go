@@ -64,7 +64,7 @@ func TestReadyAfterStop(t *testing.T) {
 // TestDefaultBeforeServe: the default server can be asked before it serves.
 func TestDefaultBeforeServe(t *testing.T) {
 	if _, err := mpreg.Default().Client().Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.Unavailable) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want unavailable", err)
 	}
 	if members, name := mpreg.Default().Members(), mpreg.Default().Name(); members != nil || name != "" {
 		t.Errorf("got %v, %q", members, name)
@@ -90,14 +90,14 @@ func TestMounted(t *testing.T) {
 		t.Errorf("URL: %s", s.URL())
 	}
 	if got, err := mpreg.Call[int](t.Context(), nodetest.Connect(t, url), "echo", 7); err != nil || got != 7 {
-		t.Errorf("got %v, %v", got, err)
+		t.Errorf("got %v, %v; want 7", got, err)
 	}
 	for path, want := range map[string]int{"/mpreg": http.StatusUpgradeRequired, "/health": http.StatusOK} {
 		response, err := http.Get(web.URL + path)
 		testkit.Must(t, err)
 		_ = response.Body.Close()
 		if response.StatusCode != want {
-			t.Errorf("%s: %s", path, response.Status)
+			t.Errorf("%s: got %s, want StatusCode %v", path, response.Status, want)
 		}
 	}
 	web2 := httptest.NewUnstartedServer(mux)

@@ -64,7 +64,7 @@ func TestRequestTextMustBeUTF8(t *testing.T) {
 		w := httptest.NewRecorder()
 		c.Node(0).Server().HTTP().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "http://localhost"+path, strings.NewReader("[1]")))
 		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "not valid UTF-8") {
-			t.Errorf("%s: got %d %s", path, w.Code, w.Body)
+			t.Errorf("%s: got %d %s, want %v and the text %q", path, w.Code, w.Body, http.StatusBadRequest, "not valid UTF-8")
 		}
 	}
 }
@@ -80,7 +80,7 @@ func TestDotEnvInLegacyCodePage(t *testing.T) {
 		if cfg, err := mpreg.ConfigFromEnv(); want != "" {
 			wantErrorText(t, err, want)
 		} else if err != nil || cfg.Name != "a" {
-			t.Errorf("%q: got %q, %v", text, cfg.Name, err)
+			t.Errorf("%q: got %q, %v; want Name %q", text, cfg.Name, err, "a")
 		}
 		if _, _, err := mpreg.LookupEnv("CITY"); (err != nil) != strings.Contains(text, "CITY=") {
 			t.Errorf("%q: LookupEnv: %v", text, err)

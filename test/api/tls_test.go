@@ -57,7 +57,7 @@ func TestTLS(t *testing.T) {
 	}
 	c := nodetest.Connect(t, s.URL(), mpreg.WithTLS(&tls.Config{RootCAs: trusts, NextProtos: []string{"h2"}}))
 	if got, err := mpreg.Call[string](t.Context(), c, "echo", "sealed"); err != nil || got != "sealed" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("got %q, %v; want %q", got, err, "sealed")
 	}
 	for name, row := range map[string]struct {
 		url  string

@@ -96,13 +96,13 @@ func TestValidation(t *testing.T) {
 			got, err := mpreg.Call[int](t.Context(), c, row.fn, row.args...)
 			if row.fields == nil {
 				if err != nil || got != 1 {
-					t.Errorf("%s: %s%v: %d, %v", way, row.fn, row.args, got, err)
+					t.Errorf("%s: %s%v: %d, %v; want 1", way, row.fn, row.args, got, err)
 				}
 				continue
 			}
 			var e *mpreg.Error
 			if !errors.As(err, &e) || e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("%s: %s%v: %v", way, row.fn, row.args, err)
+				t.Errorf("%s: %s%v: %v, want invalid_argument and executed no", way, row.fn, row.args, err)
 				continue
 			}
 			want := map[string]any{"argument": row.argument, "fields": row.fields}
@@ -140,7 +140,7 @@ func TestBadRulesAreFound(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var r mpreg.Registry
 			if err := r.Register("f", fn); err == nil || !strings.Contains(err.Error(), "nosuchrule") {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want the text %q", err, "nosuchrule")
 			}
 		})
 	}

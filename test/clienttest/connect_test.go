@@ -80,12 +80,12 @@ func TestPythonWorkerRetries(t *testing.T) {
 	next := pythonWorker(t, "MPREG_URL="+url)
 	failAttempt()
 	if line := next(); !strings.HasPrefix(line, "mpreg: cannot connect to "+url+": ") || !strings.HasSuffix(line, "; retrying\n") {
-		t.Fatalf("got %q", line)
+		t.Fatalf("got %q, want the prefix %q and the suffix %q", line, "mpreg: cannot connect to "+url+": ", "; retrying\n")
 	}
 	failAttempt()
 	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithListener(listener))
 	if line := next(); line != "mpreg: connected and registered\n" {
-		t.Fatalf("got %q", line)
+		t.Fatalf("got %q, want %q", line, "mpreg: connected and registered\n")
 	}
 
 	s.MustRegister("div", func() error { return errors.New("division by zero") })

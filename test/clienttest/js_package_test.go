@@ -59,7 +59,7 @@ func TestJavaScriptInstall(t *testing.T) {
 			const script = `import { Cluster } from "mpreg"; const c = new Cluster(); console.log(await c.call("echo", 7)); c.close();`
 			s := nodetest.Serve(t, mpreg.Config{})
 			if got := runIn(t, project, node.With("MPREG_URL="+s.URL()), "--input-type=module", "-e", script); got != "7\n" {
-				t.Errorf("got %q", got)
+				t.Errorf("got %q, want %q", got, "7\n")
 			}
 		})
 	}

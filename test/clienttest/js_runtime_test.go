@@ -50,7 +50,7 @@ func TestJavaScriptRuntimes(t *testing.T) {
 			s := serveChecksums(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File})
 			runtime = runtime.With("MPREG_URL="+s.URL(), "MPREG_TLS_CA="+ca.File, "MPREG_TLS_CERT="+cert, "MPREG_TLS_KEY="+key)
 			if got := runIn(t, t.TempDir(), runtime, testkit.Root("clients", "js", "test", "runtime-main.mjs"), file); got != "ok\n" {
-				t.Errorf("got %q", got)
+				t.Errorf("got %q, want %q", got, "ok\n")
 			}
 		})
 	}

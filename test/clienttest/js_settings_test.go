@@ -37,7 +37,7 @@ func TestJavaScriptDotenvInBun(t *testing.T) {
 		{dotenv: "MPREG_TOKEN=ab$CD", args: []string{"", "assigned"}, want: " assigned\n"},
 	} {
 		if got := jsSettings(t, bun.With(c.env...), c.dotenv, c.args...); !strings.Contains(got, c.want) {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("%+v: got %q, want the text %v", c, got, c.want)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestLostCall(t *testing.T) {
 		call := func(seconds string) *testkit.Socket {
 			s := testkit.Within(t, "a connection", sockets)
 			if hello := s.Next(); !strings.Contains(hello, `"HELLO"`) {
-				t.Fatalf("got %s", hello)
+				t.Fatalf("got %s, want the text %s", hello, `"HELLO"`)
 			}
 			s.Send(`{"role":"server-response","u":"hello","r":"ADDED","error":null}`)
 			s.Send(fmt.Sprintf(`{"role":"internal-rpc","u":"w1","command":"%s_sleep","args":[%s],"kwargs":{},"locs":[]}`, strings.ToLower(l.name), seconds))
@@ -43,11 +43,11 @@ func TestLostCall(t *testing.T) {
 		testkit.Must(t, call("0.5").Close())
 		s := call("1.5")
 		if answer := strings.ReplaceAll(s.Next(), " ", ""); !strings.Contains(answer, `"answer":1.5`) {
-			t.Errorf("got %s", answer)
+			t.Errorf("got %s, want the text %s", answer, `"answer":1.5`)
 		}
 		testkit.Must(t, life.Close())
 		if goodbye := s.Next(); !strings.Contains(goodbye, `"GOODBYE"`) {
-			t.Errorf("got %s", goodbye)
+			t.Errorf("got %s, want the text %s", goodbye, `"GOODBYE"`)
 		}
 		_ = s.Close()
 		testkit.Must(t, worker.Wait())

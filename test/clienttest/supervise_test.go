@@ -84,7 +84,7 @@ func TestSupervised(t *testing.T) {
 		}
 		_, err := c.s.Client().Call(t.Context(), c.prefix+"busy")
 		if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Message != "the GPU is taken" {
-			t.Errorf("got %v", e)
+			t.Errorf("got %v, want resource_exhausted, executed no and Message %q", e, "the GPU is taken")
 		}
 		for _, size := range []string{"small", "large"} {
 			got, err := mpreg.Call[string](t.Context(), c.client.With(mpreg.At(size, "supervised")), c.prefix+"size")
@@ -120,7 +120,7 @@ func TestLargeAndLongCalls(t *testing.T) {
 			t.Errorf("%d characters came", got)
 		}
 		if got := call[float64](c, "sleep", 6); got != 6 {
-			t.Errorf("got %v", got)
+			t.Errorf("got %v, want 6", got)
 		}
 		if after := call[int](c, "pid"); after != before {
 			t.Errorf("the worker is another: %d, and was %d", after, before)
@@ -188,14 +188,14 @@ func TestThreads(t *testing.T) {
 	endless := testkit.Later(func() (mpreg.Value, error) { return c.client.Call(ctx, "javascript_forever") })
 	for n, want := range map[int]bool{7919: true, 7917: false} {
 		if got := call[bool](c, "prime", n); got != want {
-			t.Errorf("%d: %t", n, got)
+			t.Errorf("%d: %t, want %v", n, got, want)
 		}
 	}
 	cancel() // which ends its thread; otherwise the process could not end in peace
 	testkit.Within(t, "the canceled call", endless)
 	_, err := c.s.Client().Call(t.Context(), "javascript_prime", 1)
 	if e := nodetest.AsError(t, err); e.Code != 2001 || e.Message != "1 is too small" {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want 2001 and Message %q", e, "1 is too small")
 	}
 	testkit.Must(t, c.stop())
 	if lines := strings.Join(c.log.Final(t), "\n"); strings.Contains(lines, "WARN") {

@@ -113,7 +113,7 @@ func TestHedgedResultsBypassCoordinator(t *testing.T) {
 			resp, err := c.Node(0).Server().Client().With(mpreg.Hedge(after)).Do(t.Context(), r)
 			testkit.Must(t, err)
 			if got, err := mpreg.Get[int](resp, use); err != nil || got != size {
-				t.Errorf("%s: got %d, %v", name, got, err)
+				t.Errorf("%s: got %d, %v; want %v", name, got, err, size)
 			}
 			if n := carried() - before; n > 1<<16 {
 				t.Errorf("%s: the coordinator was sent %d bytes", name, n)

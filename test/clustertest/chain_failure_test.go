@@ -3,7 +3,6 @@ package clustertest_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -164,10 +163,7 @@ func TestChainFailureIsNotDenied(t *testing.T) {
 
 func wantChainError(t *testing.T, err error, code mpreg.Code) {
 	t.Helper()
-	e := nodetest.AsError(t, err)
-	if e.Code != code || e.Executed != mpreg.ExecutedMaybe || fmt.Sprint(e.Details["chain"]) != "[a b c]" {
-		t.Errorf("got %v, executed %v, details %v; want %v, maybe, and the chain", e, e.Executed, e.Details, code)
-	}
+	testkit.WantError(t, "chain", err, code, mpreg.ExecutedMaybe, "chain", "[a b c]")
 }
 
 func TestChainLost(t *testing.T) {
@@ -189,7 +185,7 @@ func TestChainLost(t *testing.T) {
 	inBubble(t, "idempotent", func(t *testing.T) {
 		c, got := lose(t, func(c *chainRig) { c.provide(2, "a b c", nil, mpreg.Idempotent()) }, mpreg.Idempotent())
 		if got.Err != nil || got.Value != "abc" {
-			t.Errorf("got %q, %v", got.Value, got.Err)
+			t.Errorf("got %q, %v; want %q", got.Value, got.Err, "abc")
 		}
 		c.wantRuns("a@1 b@1 a@2 b@2 c@2", 1)
 	})
@@ -219,7 +215,7 @@ func TestChainLostWhileWaitingForRoute(t *testing.T) {
 		c.provide(2, "a", func(_ context.Context, s string) (string, error) { testkit.Pass(20 * time.Second); return s, nil }, mpreg.Idempotent())
 		c.Node(1).Kill()
 		if e := nodetest.AsError(t, (<-done).Err); e.Code != mpreg.NotFound || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("got %v", e)
+			t.Errorf("got %v, want not_found, Command %q and executed maybe", e, "b")
 		}
 	})
 }
@@ -275,7 +271,7 @@ func TestChainStops(t *testing.T) {
 		r, _ := abc()
 		r.Add("fail")
 		if _, err := c.client.Do(t.Context(), r); nodetest.AsError(t, err).Function != "fail" {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want Function %q", err, "fail")
 		}
 		wantStopped(c)
 	})

@@ -82,7 +82,7 @@ func TestChainLosesOnlyProviderOfLeader(t *testing.T) {
 		done := c.start(t.Context())
 		c.Node(1).Kill()
 		if got := <-done; got.Err != nil || got.Value != "a--" {
-			t.Errorf("got %q, %v", got.Value, got.Err)
+			t.Errorf("got %q, %v; want %q", got.Value, got.Err, "a--")
 		}
 	})
 }
@@ -100,7 +100,7 @@ func TestDrainWithManyChains(t *testing.T) {
 		testkit.Must(t, c.Node(1).Stop())
 		for _, done := range requests {
 			if got := <-done; got.Err != nil || got.Value != "-bc" {
-				t.Fatalf("got %q, %v", got.Value, got.Err)
+				t.Fatalf("got %q, %v; want %q", got.Value, got.Err, "-bc")
 			}
 		}
 	})

@@ -219,7 +219,7 @@ func TestOrderlyExitsAreNoCrashes(t *testing.T) {
 				}
 				w.Respond(w.NextCall(), "7")
 				if got := <-result; got.Value != 7 {
-					t.Errorf("got %v", got)
+					t.Errorf("got %v, want 7", got)
 				}
 			})
 		})
@@ -233,7 +233,7 @@ func TestOnlyResentRequestInheritsCrash(t *testing.T) {
 		client := f.Node(0).Client()
 		crash := func(what string, c *mpreg.Client, ms int) {
 			if _, err := c.Call(t.Context(), "f", ms, true); !errors.Is(err, mpreg.Unavailable) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: got %v, want unavailable", what, err)
 			}
 		}
 		crash("the first call", client, 1)

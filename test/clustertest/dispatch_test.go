@@ -102,7 +102,7 @@ func TestUnregisteredFunctionCostsNoRetryBudget(t *testing.T) {
 			for range 8 { // before the others know that it was withdrawn
 				ended.Go(func() {
 					if got, err := mpreg.Call[int](t.Context(), client, "f"); err != nil || got != 0 {
-						t.Errorf("got %d, %v", got, err)
+						t.Errorf("got %d, %v; want 0", got, err)
 					}
 				})
 			}
@@ -138,7 +138,7 @@ func TestStaleRoutesEnd(t *testing.T) {
 		}
 		_, err := c.Node(0).Server().Client().Call(t.Context(), "f")
 		if !errors.Is(err, mpreg.NotFound) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want not_found", err)
 		}
 		if n := requests.Load(); n > 1+4*5 {
 			t.Errorf("the call became %d requests", n)

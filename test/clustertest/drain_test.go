@@ -90,7 +90,7 @@ func TestWaitingDoesNotHoldUpADrain(t *testing.T) {
 				}
 				testkit.Must(t, c.Node(1).Server().Register("late", func() string { return "done" }))
 				if got := <-done; got.Err != nil || got.Value != "done" {
-					t.Errorf("got %q, %v", got.Value, got.Err)
+					t.Errorf("got %q, %v; want %q", got.Value, got.Err, "done")
 				}
 			})
 		})

@@ -7,7 +7,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -39,11 +38,4 @@ func placeKeys(t *testing.T, client *mpreg.Client) (nodes [placedKeys]string) {
 	}
 	running.Wait()
 	return nodes
-}
-
-func wantRejection(t *testing.T, what string, err error, code mpreg.Code) {
-	t.Helper()
-	if e := nodetest.AsError(t, err); e.Code != code || e.Executed != mpreg.ExecutedNo {
-		t.Errorf("%s: got %v, want %v and not executed", what, err, code)
-	}
 }

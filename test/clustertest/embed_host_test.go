@@ -185,15 +185,15 @@ func TestOwnClientWaitsForServe(t *testing.T) {
 		s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithMount("ws://127.0.0.1:1"))
 		patient := s.Client().With(mpreg.WaitForRoute())
 		_, err := s.Client().Call(t.Context(), "echo", 1)
-		wantRejection(t, "without WaitForRoute", err, mpreg.Unavailable)
+		testkit.WantError(t, "without WaitForRoute", err, mpreg.Unavailable, mpreg.ExecutedNo)
 		_, err = patient.With(mpreg.Timeout(time.Second)).Call(t.Context(), "echo", 1)
-		wantRejection(t, "with a short timeout", err, mpreg.DeadlineExceeded)
+		testkit.WantError(t, "with a short timeout", err, mpreg.DeadlineExceeded, mpreg.ExecutedNo)
 		call := testkit.Later(func() (mpreg.Value, error) { return patient.Call(t.Context(), "echo", 1) })
 		testkit.Pass(time.Minute)
 		stop := nodetest.Run(t, s)
 		testkit.Must(t, errors.Join((<-call).Err, stop()))
 		_, err = patient.Call(t.Context(), "echo", 1)
-		wantRejection(t, "after Serve", err, mpreg.Unavailable)
+		testkit.WantError(t, "after Serve", err, mpreg.Unavailable, mpreg.ExecutedNo)
 	})
 }
 

@@ -42,7 +42,7 @@ func TestLimitHoldsUnderOverload(t *testing.T) {
 			running.Go(func() {
 				switch ok, err := mpreg.Call[bool](t.Context(), client, "hit"); {
 				case err != nil:
-					wantRejection(t, "a call beyond the capacity", err, mpreg.ResourceExhausted)
+					testkit.WantError(t, "a call beyond the capacity", err, mpreg.ResourceExhausted, mpreg.ExecutedNo)
 				case ok:
 					allowed.Add(1)
 				default:
@@ -217,7 +217,7 @@ func TestGraphsRespectOwners(t *testing.T) {
 		chain := mpreg.NewRequest()
 		chain.Add("where", chain.Add("id", 1))
 		_, err := client.Do(t.Context(), chain)
-		wantRejection(t, "a command without a key that follows another", err, mpreg.InvalidRequest)
+		testkit.WantError(t, "a command without a key that follows another", err, mpreg.InvalidRequest, mpreg.ExecutedNo)
 	})
 }
 
@@ -232,13 +232,13 @@ func TestCallMustNameShard(t *testing.T) {
 			"nothing": nil, "a resource": mpreg.At("zone=a"), "a key": mpreg.Key(1), "a node": mpreg.OnNode(c.Node(1).Name()),
 		} {
 			_, err := client.With(option).Call(t.Context(), "put")
-			wantRejection(t, "sharded by locs, with "+name, err, mpreg.InvalidRequest)
+			testkit.WantError(t, "sharded by locs, with "+name, err, mpreg.InvalidRequest, mpreg.ExecutedNo)
 		}
 		if got, err := mpreg.Call[int](t.Context(), client.With(mpreg.At("zone=a", "shard=2")), "put"); got != 2 || err != nil {
 			t.Errorf("with a shard: got %d, %v", got, err)
 		}
 		_, err := client.With(mpreg.At("zone=a")).Call(t.Context(), "where")
-		wantRejection(t, "sharded by key, without one", err, mpreg.InvalidRequest)
+		testkit.WantError(t, "sharded by key, without one", err, mpreg.InvalidRequest, mpreg.ExecutedNo)
 		replies := 0
 		for reply, err := range mpreg.CallAll[string](t.Context(), client, "where") {
 			if replies++; err != nil || reply.Value != reply.Node {
@@ -317,7 +317,7 @@ func TestRejectedNodeOwnsNoKey(t *testing.T) {
 		stranger := startOutside(t, c, mpreg.Config{ClusterID: "other"}, c.Dial)
 		for range 2 {
 			_, err := stranger.Client().With(mpreg.Key(1)).Call(t.Context(), "where")
-			wantRejection(t, "a call on a rejected node", err, mpreg.Unavailable)
+			testkit.WantError(t, "a call on a rejected node", err, mpreg.Unavailable, mpreg.ExecutedNo)
 			testkit.Pass(time.Minute)
 		}
 	})
@@ -352,7 +352,7 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 				if _, err := s.Client().With(mpreg.Key(1)).Call(t.Context(), "where"); tt.owns {
 					testkit.Must(t, err)
 				} else {
-					wantRejection(t, "a sharded call", err, mpreg.Unavailable)
+					testkit.WantError(t, "a sharded call", err, mpreg.Unavailable, mpreg.ExecutedNo)
 				}
 				if owners, err := s.Owners(t.Context(), "where", "1", 1); (err == nil) != tt.owns {
 					t.Errorf("got the owners %v and the error %v", owners, err)

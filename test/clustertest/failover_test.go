@@ -26,7 +26,7 @@ func TestKilledNodeIsOutOfTheRoutes(t *testing.T) {
 		client := c.Node(0).Client()
 		there := client.With(mpreg.At("node-2-data"))
 		if got, err := mpreg.Call[string](t.Context(), there, "rows"); err != nil || got != "node-2" {
-			t.Fatalf("%q, %v", got, err)
+			t.Fatalf("got %q, %v; want %q", got, err, "node-2")
 		}
 		c.Node(2).Kill()
 		synctest.Wait() // no time passes: the node may be known to be dead by now, or calls get no answer

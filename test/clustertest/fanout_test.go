@@ -98,7 +98,7 @@ func TestAtEachWithoutShard(t *testing.T) {
 		resp, err := c.Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		if got := resp.Results["hits"].String(); got != `[["go in shard=0"],[],["go in shard=1"]]` {
-			t.Errorf("got %s", got)
+			t.Errorf("got %s, want %s", got, `[["go in shard=0"],[],["go in shard=1"]]`)
 		}
 		if got := resp.Missing(hits); !slices.Equal(got, []string{"shard=9"}) || !errors.Is(resp.Err(hits), mpreg.NotFound) {
 			t.Errorf("missing %v: %v", got, resp.Err(hits))

@@ -130,7 +130,7 @@ func TestFetchOfOneLargeInput(t *testing.T) {
 				t.Fatalf("%s: %v", where, err)
 			}
 			if n, err := mpreg.Get[int](resp, use); err != nil || n != size {
-				t.Errorf("%s: got %d, %v", where, n, err)
+				t.Errorf("%s: got %d, %v; want %v", where, n, err, size)
 			}
 		})
 	}

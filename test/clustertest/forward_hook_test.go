@@ -71,7 +71,7 @@ func newHookRig(t *testing.T, hook string) *hookRig {
 
 func (c *hookRig) call(t *testing.T) {
 	if n, err := mpreg.Call[int](t.Context(), c.client, "f", 7); n != 7 || err != nil {
-		t.Errorf("got %d, %v", n, err)
+		t.Errorf("got %d, %v; want 7", n, err)
 	}
 }
 

@@ -50,7 +50,7 @@ func TestMapReduce(t *testing.T) {
 		testkit.Must(t, err)
 		for _, use := range uses {
 			if n, err := mpreg.Get[int](resp, use); err != nil || n != size {
-				t.Errorf("got %d, %v", n, err)
+				t.Errorf("got %d, %v; want %v", n, err, size)
 			}
 		}
 		if n := waiting.Load(); n > parallel {
@@ -82,7 +82,7 @@ func TestPipeline(t *testing.T) {
 			resp, err := c.Client().Do(t.Context(), r)
 			testkit.Must(t, err)
 			if n, err := mpreg.Get[int](resp, n); err != nil || n != size {
-				t.Errorf("got %d, %v", n, err)
+				t.Errorf("got %d, %v; want %v", n, err, size)
 			}
 			testkit.Pass(time.Second)
 			holdsNothing(t, c)
@@ -120,7 +120,7 @@ func TestSharedResult(t *testing.T) {
 				resp, err := c.Node(0).Client().Do(t.Context(), r)
 				testkit.Must(t, err)
 				if n, err := mpreg.Get[int](resp, last); err != nil || n != size {
-					t.Errorf("got %d, %v", n, err)
+					t.Errorf("got %d, %v; want %v", n, err, size)
 				}
 				if n := c.Bytes(maker, 2) - sent; n < size || n > size+size/4 {
 					t.Errorf("made by node %d, chained=%t: %d bytes were sent for a result of %d", maker, chained, n, size)

@@ -285,7 +285,7 @@ func TestVanishedShardThatWasNeeded(t *testing.T) {
 			fanOut(r.Add("shard"))
 			c.Node(1).Server().Unregister("shard") // announced only after a millisecond
 			if _, err := c.Node(0).Server().Client().Do(t.Context(), r); !errors.Is(err, mpreg.NotFound) {
-				t.Errorf("got %v", err)
+				t.Errorf("got %v, want not_found", err)
 			}
 		})
 	}

@@ -179,7 +179,7 @@ func TestMapRecomputesLostElements(t *testing.T) {
 				outcome := <-done
 				if !row.idempotent && !row.drains {
 					if e := nodetest.AsError(t, outcome.Err); e.Code != mpreg.Unavailable || !strings.HasPrefix(fmt.Sprint(e.Details["lost_result"]), "page[") {
-						t.Errorf("got %v", outcome.Err)
+						t.Errorf("got %v, want unavailable and the prefix %q", outcome.Err, "page[")
 					}
 					return
 				}

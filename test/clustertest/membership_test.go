@@ -169,7 +169,7 @@ func TestStallLosesNoCall(t *testing.T) {
 		testkit.Pass(5 * time.Second)
 		c.Node(1).Thaw()
 		if got := <-call; got.Err != nil || got.Value != "done" {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want %q", got, "done")
 		}
 		c.WaitConverged()
 		if got := nodetest.StateAt(s, c.Node(1).Server().ID()); got != mpreg.MemberAlive {

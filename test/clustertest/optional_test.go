@@ -99,7 +99,7 @@ func TestUsedByOptional(t *testing.T) {
 		resp, err := c.Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		if got := resp.Results["page"].String(); got != `[0,null,{"count":0}]` {
-			t.Errorf("got %s", got)
+			t.Errorf("got %s, want %s", got, `[0,null,{"count":0}]`)
 		}
 		for _, cmd := range []*mpreg.Command{profile, scores, ads} {
 			if e := nodetest.AsError(t, resp.Err(cmd)); e.Code != mpreg.Failed || (e.Executed == mpreg.ExecutedYes) != (cmd == profile) {

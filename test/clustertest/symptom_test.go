@@ -396,7 +396,7 @@ func TestCallerCannotReportHiddenFunction(t *testing.T) {
 		for _, function := range []string{"own", "hidden"} {
 			n.Server().MustRegister(function, func(string) {})
 			if _, err := client.Call(t.Context(), function, strings.Repeat("x", 300<<10)); !errors.Is(err, mpreg.ResourceExhausted) {
-				t.Fatalf("%s: got %v", function, err)
+				t.Fatalf("%s: got %v, want resource_exhausted", function, err)
 			}
 		}
 		synctest.Wait()

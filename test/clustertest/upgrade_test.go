@@ -120,7 +120,7 @@ func TestEveryVersionIsTried(t *testing.T) {
 		client := u.Node(0).Client()
 		for range 30 {
 			if got, err := mpreg.Call[int](t.Context(), client, "search", "go", mpreg.Kwargs{"Lang": "en"}); got != 2 || err != nil {
-				t.Fatalf("got %d, %v", got, err)
+				t.Fatalf("got %d, %v; want 2", got, err)
 			}
 		}
 	})

@@ -124,10 +124,10 @@ func TestWaitForRouteIsNotForFailures(t *testing.T) {
 		client := c.Node(0).Server().Client().With(mpreg.WaitForRoute())
 		start := time.Now()
 		if _, err := client.Call(t.Context(), "f", 1); !errors.Is(err, mpreg.Failed) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want failed", err)
 		}
 		if _, err := client.Call(t.Context(), "f", "x"); !errors.Is(err, mpreg.InvalidArgument) {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want invalid_argument", err)
 		}
 		if took := time.Since(start); took != 0 {
 			t.Errorf("after %v", took)
@@ -193,7 +193,7 @@ func TestWaitForLink(t *testing.T) {
 		testkit.Pass(time.Hour)
 		c.Node(0).Restart()
 		if got := <-call; got.Err != nil || got.Value != 7 {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want 7", got)
 		}
 	})
 }

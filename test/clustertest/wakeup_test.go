@@ -56,7 +56,7 @@ func TestWaitingCallsAreWoken(t *testing.T) {
 				select {
 				case got := <-call:
 					if got.Err != nil || got.Value != 7 {
-						t.Errorf("got %+v", got)
+						t.Errorf("got %+v, want 7", got)
 					}
 				default:
 					t.Error("the call still waits")

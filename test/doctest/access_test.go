@@ -105,7 +105,7 @@ func TestHTTPHints(t *testing.T) {
 		w := httptest.NewRecorder()
 		server.HTTP().ServeHTTP(w, r)
 		if w.Code != test.status || !strings.Contains(w.Body.String(), test.want) {
-			t.Errorf("%+v: got %d %s", test, w.Code, w.Body)
+			t.Errorf("%+v: got %d %s, want %v and the text %v", test, w.Code, w.Body, test.status, test.want)
 		}
 	}
 }

@@ -87,7 +87,7 @@ func (n *node) ask(t *rapid.T, members string) answer {
 	dec := json.NewDecoder(bytes.NewReader([]byte(text)))
 	dec.UseNumber()
 	if err := dec.Decode(&a); err != nil || a.U != "7" {
-		t.Fatalf("%v: %s", err, text)
+		t.Fatalf("%v: %s, want U %q", err, text, "7")
 	}
 	return a
 }

@@ -188,6 +188,6 @@ func TestEndOfLongFailedChainSaysWhy(t *testing.T) {
 	response, err := s.Client().Do(t.Context(), r)
 	testkit.Must(t, err)
 	if e := nodetest.AsError(t, response.Err(last)); !strings.Contains(e.Message, "disk full") {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want the text %q", e, "disk full")
 	}
 }

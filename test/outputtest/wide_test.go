@@ -139,7 +139,7 @@ func TestExplanationStopsAtMessageLimit(t *testing.T) {
 	r.Add("store").Named(strings.Repeat("x", 200)).AtEach(numbered("%d", 10000)...)
 	_, err := s.Client().Explain(t.Context(), r)
 	if !errors.Is(err, mpreg.ResourceExhausted) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want resource_exhausted", err)
 	}
 }
 

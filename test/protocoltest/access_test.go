@@ -136,7 +136,7 @@ func TestWorkerWithoutToken(t *testing.T) {
 	request := `{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"echo","args":[1]}]}`
 	w.Send(request)
 	if a := w.Rejection(); a.Error.Code != int(mpreg.Unauthenticated) {
-		t.Errorf("got %s", a.Text)
+		t.Errorf("got %s, want unauthenticated", a.Text)
 	}
 	w.Send(`{"role":"auth","u":"2","token":"node"}`)
 	w.Receive()
@@ -145,6 +145,6 @@ func TestWorkerWithoutToken(t *testing.T) {
 	}
 	w.Respond(j, `"done"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "done" || got.Err != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "done")
 	}
 }

@@ -82,7 +82,7 @@ func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
 			worker.answer(call, column(2*fittingRows))
 		}
 		if got := plain.Next(); !strings.Contains(got, tooLarge) {
-			t.Errorf("%s: got %.300s", request, got)
+			t.Errorf("%s: got %.300s, want the text %v", request, got, tooLarge)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func TestArrayItemsStopAtTheMessageLimitOverHTTP(t *testing.T) {
 	response := testkit.Later(func() (string, error) { return post(t.Context(), s, "/call/f", "application/x-ndjson", "[]") })
 	worker.send(`{"role":"internal-answer","u":"`+worker.read().u+`","item":null}`, "/item", column(2*fittingRows))
 	if got := testkit.Within(t, "the response", response); !strings.Contains(got.Value, tooLarge) {
-		t.Errorf("got %.300s, %v", got.Value, got.Err)
+		t.Errorf("got %.300s, %v; want the text %v", got.Value, got.Err, tooLarge)
 	}
 }
 

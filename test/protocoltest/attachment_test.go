@@ -273,7 +273,7 @@ func TestRejectedAttachments(t *testing.T) {
 	} {
 		caller.send(`{"cmds":[{"name":"a","fun":"f","args":[null]}],"role":"rpc","u":"last"}`, "/cmds/0/args/0", value)
 		if got := caller.expect(want); got.u != "last" || !strings.Contains(got.text, `"executed":"no"`) {
-			t.Errorf("got %s", got.text)
+			t.Errorf("got %s, want u %q and the text %s", got.text, "last", `"executed":"no"`)
 		}
 		caller.Send(testkit.Request(`{"name":"a","fun":"f"}`))
 		worker.answer(worker.read(), value)

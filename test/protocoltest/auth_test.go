@@ -44,7 +44,7 @@ func TestUnauthenticatedLinksAreLimited(t *testing.T) {
 		message := testkit.Request(`{"name":"a","fun":"echo","args":["` + large + `"]}`)
 		ws.Send(message)
 		if a := ws.Receive(); a.Error == nil || a.Error.Code != int(mpreg.Unauthenticated) || a.U != "7" {
-			t.Fatalf("got %.200s", a.Text)
+			t.Fatalf("got %.200s, want unauthenticated and U %q", a.Text, "7")
 		}
 		ws.Send(`{"role":"auth","u":"0","token":"secret"}`)
 		if a := ws.Receive(); a.Error != nil {

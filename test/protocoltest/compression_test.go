@@ -29,7 +29,7 @@ func TestCompression(t *testing.T) {
 				text := strings.Repeat("compressible ", 10_000)
 				socket := &testkit.Socket{T: t, Conn: ws}
 				if got := socket.Results(testkit.Request(`{"name":"a","fun":"echo","args":["` + text + `"]}`)); got != `{"a":"`+text+`"}` {
-					t.Errorf("got %.100s", got)
+					t.Errorf("got %.100s, want %s", got, `{"a":"`+text+`"}`)
 				}
 			})
 		}
@@ -46,7 +46,7 @@ func TestCompressionBomb(t *testing.T) {
 		ws := testkit.Dial(t, s.URL(), websocket.Dialer{EnableCompression: true})
 		ws.Send(bomb(3 << 20))
 		if a := ws.Receive(); a.U != "7" || a.Error == nil || a.Error.Code != int(mpreg.ResourceExhausted) {
-			t.Fatalf("got %s", a.Text)
+			t.Fatalf("got %s, want U %q and resource_exhausted", a.Text, "7")
 		}
 		ws.Alive()
 	})
@@ -54,7 +54,7 @@ func TestCompressionBomb(t *testing.T) {
 		ws := testkit.Dial(t, s.URL(), websocket.Dialer{EnableCompression: true})
 		ws.Send(bomb(6 << 20))
 		if a := ws.Receive(); a.U != "7" || a.Error == nil || a.Error.Code != int(mpreg.ResourceExhausted) {
-			t.Fatalf("got %s", a.Text)
+			t.Fatalf("got %s, want U %q and resource_exhausted", a.Text, "7")
 		}
 		_, _, err := ws.ReadMessage()
 		if !websocket.IsCloseError(err, websocket.CloseMessageTooBig) {

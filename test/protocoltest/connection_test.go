@@ -136,11 +136,11 @@ func TestDuplicateU(t *testing.T) {
 	ws.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"wait"}]}`)
 	ws.Send(`{"role":"rpc","u":"1","cmds":[{"name":"a","fun":"echo","args":[1]}]}`)
 	if a := ws.Receive(); a.Error == nil || a.Error.Code != int(mpreg.InvalidRequest) {
-		t.Errorf("got %s", a.Text)
+		t.Errorf("got %s, want invalid_request", a.Text)
 	}
 	close(release)
 	if a := ws.Receive(); a.Error != nil || a.U != "1" {
-		t.Errorf("got %s", a.Text)
+		t.Errorf("got %s, want U %q", a.Text, "1")
 	}
 	ws.Alive()
 }

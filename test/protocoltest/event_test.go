@@ -41,7 +41,7 @@ func TestEventFrames(t *testing.T) {
 		errorFrame(t, id, mpreg.Failed, "boom"),
 	)
 	if got := testkit.Within(t, "the call", call); !errors.Is(got.Err, mpreg.Failed) {
-		t.Errorf("got %v", got.Err)
+		t.Errorf("got %v, want failed", got.Err)
 	}
 	if len(events) != 2 {
 		t.Fatalf("%d events", len(events))
@@ -60,7 +60,7 @@ func TestEventFrames(t *testing.T) {
 	id, _ = p.request(wire.KindCall)
 	p.send(event(id, &wire.Event{Name: "f", Function: "f", What: wire.EventStarted}), resultFrame(t, id, 7))
 	if got := testkit.Within(t, "the answer", plain); got.Err != nil || got.Value != 7 {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want 7", got)
 	}
 }
 

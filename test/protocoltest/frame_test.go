@@ -171,7 +171,7 @@ func TestDuplicateID(t *testing.T) {
 	p.alive()
 	close(release)
 	if got := p.result(9).Results[0].Value.String(); got != `"waited"` {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %s", got, `"waited"`)
 	}
 	p.send(callFrame(t, 9, "echo", "again"))
 	p.result(9) // the id is free again

@@ -185,7 +185,7 @@ func TestNoHelloOfServer(t *testing.T) {
 				got := <-call
 				var e *mpreg.Error
 				if !errors.As(got.Err, &e) || e.Code != row.code || e.Executed != mpreg.ExecutedNo {
-					t.Errorf("got %v", got.Err)
+					t.Errorf("got %v, want %v and executed no", got.Err, row.code)
 				}
 				if took := time.Since(start); took != row.limit {
 					t.Errorf("after %v of fake time", took)
@@ -204,7 +204,7 @@ func TestTwoHellosOfServer(t *testing.T) {
 	id, _ := p.request(wire.KindCall)
 	p.send(resultFrame(t, id, 7))
 	if got := testkit.Within(t, "the answer", call); got.Err != nil || got.Value != 7 {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want 7", got)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestHelloTooLarge(t *testing.T) {
 	_, _, err = ws.ReadMessage()
 	closed, ok := errors.AsType[*websocket.CloseError](err)
 	if !ok || closed.Code != websocket.ClosePolicyViolation || !strings.Contains(closed.Text, "MaxMessageBytes") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v and the text %q", err, websocket.ClosePolicyViolation, "MaxMessageBytes")
 	}
 }
 

@@ -78,9 +78,9 @@ func TestNodeRestarted(t *testing.T) {
 
 	renewed := memberOf(t, s, nodeHello("A", 1001), "far", "new")
 	if got := testkit.Within(t, "the call on the old process ends", call); !errors.Is(got.Err, mpreg.Unavailable) {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want unavailable", got)
 	} else if e, ok := errors.AsType[*mpreg.Error](got.Err); !ok || e.Executed != mpreg.ExecutedMaybe || e.Node != "node A" {
-		t.Errorf("got %#v", got.Err)
+		t.Errorf("got %#v, want executed maybe and Node %q", got.Err, "node A")
 	}
 	if h, _, err := old.next(); err == nil {
 		t.Errorf("the old link lives: %v", h.Kind)

@@ -70,7 +70,7 @@ func TestInputSent(t *testing.T) {
 		}
 		p.send(pullFrame(id, 1), resultFrame(t, id, "done"), pullFrame(id, 1))
 		if got := <-call; got.Err != nil || got.Value != "done" {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want %q", got, "done")
 		}
 	})
 }
@@ -94,7 +94,7 @@ func TestFailedInputIsCanceled(t *testing.T) {
 		p.send(frame(wire.KindPull, 0, id, row.pull...))
 		p.canceled(id)
 		if e := nodetest.AsError(t, testkit.Within(t, row.name, call).Err); e.Code != row.code || e.Executed != row.executed {
-			t.Errorf("%s: got %v", row.name, e)
+			t.Errorf("%s: got %v, want %v and %v", row.name, e, row.code, row.executed)
 		}
 	}
 }

@@ -167,7 +167,7 @@ func TestJSONWindow(t *testing.T) {
 	} {
 		ws.Send(bad)
 		if a := ws.Receive(); a.U != "bad" || a.Error == nil || a.Error.Code != int(mpreg.InvalidRequest) {
-			t.Errorf("%s: %s", bad, a.Text)
+			t.Errorf("%s: got %s, want U %q and invalid_request", bad, a.Text, "bad")
 		}
 	}
 	ws.Alive()
@@ -192,7 +192,7 @@ func TestItemOverLimit(t *testing.T) {
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})
 	ws.Send(`{"role":"rpc","u":"1","stream":true,"cmds":[{"name":"g","fun":"grow"}]}`)
 	if got, want := ws.Next(), `{"role":"rpc-item","u":"1","name":"g","n":0,"item":"a"}`; got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %v", got, want)
 	}
 	a := ws.Receive()
 	if a.Error == nil {

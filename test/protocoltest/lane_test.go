@@ -40,11 +40,11 @@ func TestLanes(t *testing.T) {
 		}
 	}
 	if got := p.result(11).Results[0].Value.String(); got != "150000" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %q", got, "150000")
 	}
 	p.send(b[2])
 	if got := p.result(12).Results[0].Value.String(); got != "170000" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %q", got, "170000")
 	}
 	p.alive()
 	log.Brief(t, 0)
@@ -84,7 +84,7 @@ func TestBadLanes(t *testing.T) {
 				p.send(f)
 			}
 			if got := p.result(11).Results[0].Value.String(); got != "100000" {
-				t.Errorf("got %s", got)
+				t.Errorf("got %s, want %q", got, "100000")
 			}
 			log.Brief(t, 1)
 		})
@@ -126,7 +126,7 @@ func TestBadChunksFailTheirCall(t *testing.T) {
 		p.send(resultFrame(t, id, strings.Repeat("x", 70_000)))
 		e := nodetest.AsError(t, testkit.Within(t, "the answer", result).Err)
 		if e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedMaybe || !strings.Contains(e.Message, "must be chunked") {
-			t.Errorf("got %v", e)
+			t.Errorf("got %v, want internal, executed maybe and the text %q", e, "must be chunked")
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestTooManyLanes(t *testing.T) {
 		p.send(f)
 	}
 	if got := p.result(78).Results[0].Value.String(); got != "100000" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want %q", got, "100000")
 	}
 	log.Brief(t, 1)
 }
@@ -238,14 +238,14 @@ func TestResponseOverLimit(t *testing.T) {
 			}
 			got := testkit.Within(t, "the answer", big)
 			if e := nodetest.AsError(t, got.Err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedYes || e.Details["limit"] != "message_bytes" {
-				t.Errorf("got %#v", got.Err)
+				t.Errorf("got %#v, want resource_exhausted, executed yes and limit %q", got.Err, "message_bytes")
 			}
 		}
 		small := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), c, "small") })
 		id, _ := p.request(wire.KindCall)
 		p.send(resultFrame(t, id, 7))
 		if got := testkit.Within(t, "the answer", small); got.Err != nil || got.Value != 7 {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want 7", got)
 		}
 		log.Brief(t, 1)
 	})

@@ -222,6 +222,6 @@ func respondToCall(t testing.TB, s *mpreg.Server, p *rawPeer, fn string) {
 	}
 	p.send(resultFrame(t, id, "from afar"))
 	if got := testkit.Within(t, "the answer", call); got.Err != nil || got.Value != "from afar" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want %q", got, "from afar")
 	}
 }

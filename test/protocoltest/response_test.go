@@ -29,7 +29,7 @@ func TestLateResponse(t *testing.T) {
 			t.Errorf("the call has %v", got)
 		}
 		if got := <-first; !errors.Is(got.Err, mpreg.DeadlineExceeded) {
-			t.Fatalf("got %+v", got)
+			t.Fatalf("got %+v, want deadline_exceeded", got)
 		}
 		for _, fn := range []string{"g", "h"} {
 			second := testkit.Later(func() (string, error) { return mpreg.Call[string](context.Background(), c, fn) })
@@ -40,7 +40,7 @@ func TestLateResponse(t *testing.T) {
 			p.send(resultFrame(t, late, "late"), errorFrame(t, late, mpreg.Failed, "late"), resultFrame(t, late+1, "invented"))
 			p.send(resultFrame(t, id, fn), resultFrame(t, id, "twice"))
 			if got := <-second; got.Err != nil || got.Value != fn {
-				t.Fatalf("got %+v", got)
+				t.Fatalf("got %+v, want %v", got, fn)
 			}
 			late = id
 		}
@@ -56,7 +56,7 @@ func TestLateResponseOfMember(t *testing.T) {
 	late, _ := p.request(wire.KindCall)
 	cancel()
 	if got := testkit.Within(t, "the call ends", first); !errors.Is(got.Err, mpreg.Canceled) {
-		t.Fatalf("got %+v", got)
+		t.Fatalf("got %+v, want canceled", got)
 	}
 	if id, _ := p.receive(wire.KindCancel); id != late {
 		t.Errorf("cancel of %d", id)
@@ -65,7 +65,7 @@ func TestLateResponseOfMember(t *testing.T) {
 	id, _ := p.request(wire.KindCall)
 	p.send(resultFrame(t, late, "late"), resultFrame(t, id, "in time"))
 	if got := testkit.Within(t, "the answer", second); got.Err != nil || got.Value != "in time" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want %q", got, "in time")
 	}
 	respondToCall(t, s, p, "far")
 }
@@ -136,7 +136,7 @@ func TestBadFramesForClient(t *testing.T) {
 	id, _ := p.request(wire.KindCall)
 	p.send(resultFrame(t, id, 7))
 	if got := testkit.Within(t, "the answer", call); got.Err != nil || got.Value != 7 {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want 7", got)
 	}
 	log.Brief(t, 2) // one line for the frames, and one for the complaint
 }

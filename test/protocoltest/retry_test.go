@@ -135,7 +135,7 @@ func TestRetryWaitsForTheNode(t *testing.T) {
 		id, _ = p.request(wire.KindCall)
 		p.send(resultFrame(t, id, 7))
 		if got := <-call; got.Err != nil || got.Value != 7 {
-			t.Errorf("got %+v", got)
+			t.Errorf("got %+v, want 7", got)
 		}
 	})
 }
@@ -168,7 +168,7 @@ func TestRetryIsCanceled(t *testing.T) {
 				got := <-call
 				e := nodetest.AsError(t, got.Err)
 				if !errors.Is(got.Err, row.want) || e.Executed != mpreg.ExecutedMaybe {
-					t.Errorf("got %#v", e)
+					t.Errorf("got %#v, want %v and executed maybe", e, row.want)
 				}
 			})
 		})
@@ -201,7 +201,7 @@ func TestRetryBudget(t *testing.T) {
 			_, err := c.With(mpreg.Idempotent()).Call(context.Background(), "f")
 			e := nodetest.AsError(t, err)
 			if e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
-				t.Fatalf("got %#v", e)
+				t.Fatalf("got %#v, want unavailable and executed maybe", e)
 			}
 			if e.Details["retry_budget"] != nil {
 				exhausted++

@@ -139,7 +139,7 @@ func TestQueuedJSONResultIsWithdrawn(t *testing.T) {
 					ws.Send(`{"role":"cancel","u":"queued"}`)
 				}
 				if a := ws.Receive(); a.U != "first" || a.Error != nil {
-					t.Fatalf("got %.200s", a.Text)
+					t.Fatalf("got %.200s, want U %q", a.Text, "first")
 				}
 				a := ws.Receive()
 				if a.U != "queued" || a.Error == nil || a.Error.Code != int(test.code) || a.Error.Details["executed"] == "no" {
@@ -303,7 +303,7 @@ func TestGoneFollowsQueuedCalls(t *testing.T) {
 			w.Respond(w.NextCall(), "null")
 		}
 		if got := w.Next(); !strings.Contains(got, `"GONE"`) {
-			t.Errorf("got %.200s", got)
+			t.Errorf("got %.200s, want the text %s", got, `"GONE"`)
 		}
 	})
 }

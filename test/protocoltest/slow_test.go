@@ -98,7 +98,7 @@ func TestMemberThatStopsReading(t *testing.T) {
 				for _, call := range calls {
 					e := nodetest.AsError(t, (<-call).Err)
 					if e.Code != mpreg.Unavailable || e.Node != "node A" || e.Function != "far" {
-						t.Errorf("got %#v", e)
+						t.Errorf("got %#v, want unavailable, Node %q and Function %q", e, "node A", "far")
 					}
 				}
 				if took := time.Since(start); took != 2*time.Second {
@@ -128,7 +128,7 @@ func TestNodeThatStopsReading(t *testing.T) {
 		call := testkit.Later(func() (mpreg.Value, error) { return c.Call(context.Background(), "f") })
 		welcome(t, dialed["node"], "A")
 		if e := nodetest.AsError(t, (<-call).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("got %#v", e)
+			t.Errorf("got %#v, want unavailable and executed maybe", e)
 		}
 	})
 }
@@ -157,7 +157,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 		}()
 		_, err := s.Client().With(mpreg.Timeout(time.Second)).Call(t.Context(), "far")
 		if e := nodetest.AsError(t, err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("got %#v", e)
+			t.Errorf("got %#v, want deadline_exceeded and executed maybe", e)
 		}
 		if n := len(s.Members()); n != 2 {
 			t.Errorf("%d members: a late answer costs no link", n)
@@ -165,7 +165,7 @@ func TestMemberThatIsSilent(t *testing.T) {
 		start := time.Now()
 		_, err = s.Client().Call(t.Context(), "far")
 		if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable || e.Node != "node A" {
-			t.Errorf("got %#v", e)
+			t.Errorf("got %#v, want unavailable and Node %q", e, "node A")
 		}
 		if took := time.Since(start); took > 6*time.Second {
 			t.Errorf("after %v of fake time", took)

@@ -136,7 +136,7 @@ func TestBadStreams(t *testing.T) {
 			if row.canceled {
 				p.canceled(badID)
 			} else if e := nodetest.AsError(t, testkit.Within(t, "the stream", bad).Err); e.Code != mpreg.Internal || e.Executed != mpreg.ExecutedYes || !strings.Contains(e.Message, row.says) {
-				t.Errorf("got %v", e)
+				t.Errorf("got %v, want internal, executed yes and the text %v", e, row.says)
 			}
 			good := testkit.Later(func() (int, error) { return mpreg.Call[int](context.Background(), c, "good") })
 			goodID, _ := p.request(wire.KindCall)
@@ -159,7 +159,7 @@ func TestItemsOfPlainCall(t *testing.T) {
 	p.send(itemFrame(t, id, 1), resultFrame(t, id, 7))
 	e := nodetest.AsError(t, testkit.Within(t, "the call", call).Err)
 	if e.Code != mpreg.Internal || !strings.Contains(e.Message, "exceeded the stream's flow control window") {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want internal and the text %q", e, "exceeded the stream's flow control window")
 	}
 	p.canceled(id)
 }

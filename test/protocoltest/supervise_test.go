@@ -79,7 +79,7 @@ func TestSupervised(t *testing.T) {
 	}
 	w.Respond(j, `"well"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "well")
 	}
 	w.Exchange(`{"what":"GOODBYE","offers":[{"fun":"f","locs":["a","b"]}]}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	if got := offersOf(s); len(got) != 1 {

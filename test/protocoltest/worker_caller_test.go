@@ -80,7 +80,7 @@ func TestWorkerForCaller(t *testing.T) {
 	}
 	w.Respond(j, `"done"`)
 	if got := testkit.Within(t, "the report", result); got.Value != "done" || got.Err != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "done")
 	}
 	for _, u := range []string{j.U, "never"} {
 		w.Send(ask(`"on_behalf_of":"`+u+`",`, "a"))

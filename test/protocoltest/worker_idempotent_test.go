@@ -99,7 +99,7 @@ func TestWorkerRetries(t *testing.T) {
 		testkit.Must(t, w.Close())
 		other.Respond(other.NextCall(), `"again"`)
 		if got := testkit.Within(t, "the result", result); got.Value != "again" || got.Err != nil {
-			t.Fatalf("got %v", got)
+			t.Fatalf("got %v, want %q", got, "again")
 		}
 		return other
 	}

@@ -51,9 +51,7 @@ func (p cborPeer) accept(credit int) testkit.WorkerCall {
 func wantUploadError(t *testing.T, outcome <-chan testkit.Outcome[mpreg.Value], code mpreg.Code, executed mpreg.Executed) *mpreg.Error {
 	t.Helper()
 	e := nodetest.AsError(t, testkit.Within(t, "the call fails", outcome).Err)
-	if e.Code != code || e.Executed != executed {
-		t.Errorf("got %v, executed %v; want %v, executed %v", e, e.Executed, code, executed)
-	}
+	testkit.WantError(t, "upload", e, code, executed)
 	return e
 }
 
@@ -75,7 +73,7 @@ func TestWorkerInputFollowsCredit(t *testing.T) {
 		w.expect(inputEnd(call.U, 4))
 		w.Respond(call, "10")
 		if got := testkit.Within(t, "the result", outcome); got.Err != nil || got.Value.String() != "10" {
-			t.Errorf("got %v, %v", got.Value, got.Err)
+			t.Errorf("got %v, %v; want %q", got.Value, got.Err, "10")
 		}
 		w.Send(pullMessage(call.U, 1)) // ignored
 		w.Alive()
@@ -247,6 +245,6 @@ func TestSupervisedWorkerPassesInputOn(t *testing.T) {
 	w.Send(inputMessage("7", "5"))
 	w.Respond(call, string(finalResponse(w.Socket).R["a"]))
 	if got := testkit.Within(t, "the result", outcome); got.Err != nil || got.Value.String() != "5" {
-		t.Errorf("got %v, %v", got.Value, got.Err)
+		t.Errorf("got %v, %v; want %q", got.Value, got.Err, "5")
 	}
 }

@@ -27,7 +27,7 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 			first := w.NextCall()
 			caller.Send(`{"role":"cancel","u":"1"}`)
 			if got := caller.Receive(); got.Error == nil || got.Error.Code != int(mpreg.Canceled) || !strings.Contains(w.Next(), `"cancel"`) {
-				t.Fatalf("got %s", got.Text)
+				t.Fatalf("got %s, want canceled and the text %s", got.Text, `"cancel"`)
 			}
 			queue := callQueue{t, s}
 			second := queue.call(t.Context(), "f")
@@ -43,7 +43,7 @@ func TestCanceledCallKeepsSlot(t *testing.T) {
 			}
 			w.Respond(next, `"second"`)
 			if got := testkit.Within(t, "the second call", second); got.Value != "second" {
-				t.Errorf("got %v", got)
+				t.Errorf("got %v, want %q", got, "second")
 			}
 		})
 	}
@@ -68,7 +68,7 @@ func TestCanceledCallCountsAsRunning(t *testing.T) {
 			call := w.NextCall()
 			caller.Send(`{"role":"cancel","u":"1"}`)
 			if got := w.Next(); !strings.Contains(got, `"cancel"`) {
-				t.Fatalf("got %s", got)
+				t.Fatalf("got %s, want the text %s", got, `"cancel"`)
 			}
 			testkit.Eventually(t, "the request to end", func() bool { return s.Status().InFlight == 0 && running() == 1 })
 			if end == "answer" {
@@ -137,11 +137,11 @@ func TestDrainNotice(t *testing.T) {
 	running := w.NextCall()
 	stopped := testkit.Later(func() (bool, error) { return true, stop() })
 	if got := w.Next(); got != `{"role":"draining"}` {
-		t.Fatalf("got %s", got)
+		t.Fatalf("got %s, want %s", got, `{"role":"draining"}`)
 	}
 	w.Respond(running, `"done"`)
 	if got := testkit.Within(t, "the call", result); got.Value != "done" {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "done")
 	}
 	for _, worker := range []testkit.Worker{w, other} {
 		if _, message, err := worker.ReadMessage(); err == nil {
@@ -172,7 +172,7 @@ func TestDeclinedCallsMove(t *testing.T) {
 	}
 	for _, result := range results {
 		if got := testkit.Within(t, "a call", result); got.Value != "moved" {
-			t.Fatalf("got %v", got)
+			t.Fatalf("got %v, want %q", got, "moved")
 		}
 	}
 }

@@ -120,7 +120,7 @@ func TestWorkerCallTooLarge(t *testing.T) {
 	r.Add("f", half, half)
 	_, err := c.Do(t.Context(), r)
 	if e := nodetest.AsError(t, err); e.Code != mpreg.ResourceExhausted || e.Executed != mpreg.ExecutedNo || e.Details["limit"] != "message_bytes" || e.Function != "f" {
-		t.Errorf("got %v %v", e, e.Details)
+		t.Errorf("got %v %v, want resource_exhausted, executed no, limit %q and Function %q", e, e.Details, "message_bytes", "f")
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
 
@@ -170,12 +170,12 @@ func TestWorkerDrain(t *testing.T) {
 	for _, h := range []testkit.Worker{late, w} {
 		h.Notify(`{"what":"HELLO","funs":["g"]}`)
 		if a := h.Rejection(); a.Role != "server-response" || a.Error.Code != int(mpreg.Unavailable) || a.Error.Details["executed"] != "no" {
-			t.Errorf("got %s", a.Text)
+			t.Errorf("got %s, want Role %q, unavailable and executed %q", a.Text, "server-response", "no")
 		}
 	}
 	w.Respond(j, `"finished"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "finished" || got.Err != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "finished")
 	}
 	if _, _, err := w.ReadMessage(); !websocket.IsCloseError(err, websocket.CloseGoingAway) {
 		t.Errorf("the worker's link ended with %v", err)
@@ -203,7 +203,7 @@ func TestWorkerDeadline(t *testing.T) {
 			t.Errorf("got %s", j.Text)
 		}
 		if e := nodetest.AsError(t, (<-result).Err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("got %v", e)
+			t.Errorf("got %v, want deadline_exceeded and executed maybe", e)
 		}
 		if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 			t.Errorf(" got %s\nwant %s", got, want)
@@ -261,7 +261,7 @@ func TestWorkersOfACluster(t *testing.T) {
 	j := second.NextCall()
 	second.Respond(j, `"from node-2"`)
 	if got := testkit.Within(t, "the result", result); got.Value != "from node-2" || got.Err != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want %q", got, "from node-2")
 	}
 	second.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	nodetest.Acquainted(t, nodes[:]...)

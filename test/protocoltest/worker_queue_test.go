@@ -94,7 +94,7 @@ func TestWorkerQueueMoves(t *testing.T) {
 		}
 		testkit.Must(t, to.Close())
 		if e := nodetest.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("%s: %v", more.name, e)
+			t.Errorf("%s: got %v, want unavailable and executed maybe", more.name, e)
 		}
 	}
 	last := testkit.RegisterWorker(t, s.URL(), one)
@@ -149,7 +149,7 @@ func TestWorkerDeclinesCall(t *testing.T) {
 			w.Send(fmt.Sprintf(`{"role":"internal-answer","u":%q,%s}`, j.U, test.failure))
 			other.Respond(other.NextCall(), `"well"`)
 			if got := testkit.Within(t, "the result", result); got.Value != "well" || got.Err != nil {
-				t.Errorf("got %v", got)
+				t.Errorf("got %v, want %q", got, "well")
 			}
 		})
 	}

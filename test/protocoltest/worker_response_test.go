@@ -69,7 +69,7 @@ func TestWorkerBadResponses(t *testing.T) {
 		w.Send(fmt.Sprintf(test.answer, j.U))
 		e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err)
 		if e.Code != test.code || !strings.Contains(e.Message, test.says) || e.Executed != mpreg.ExecutedYes {
-			t.Errorf("got %v", e)
+			t.Errorf("got %v, want %v, the text %v and executed yes", e, test.code, test.says)
 		}
 		if a := w.Rejection(); a.Role != "rpc-response" || a.U != j.U || a.Error.Code != int(mpreg.InvalidRequest) && test.code == mpreg.Internal {
 			t.Errorf("the worker was told %s", a.Text)
@@ -89,7 +89,7 @@ func TestWorkerArguments(t *testing.T) {
 	r.Add("f", r.Add("forge"))
 	_, err := c.Do(t.Context(), r)
 	if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Executed != mpreg.ExecutedNo || e.Command != "f" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want invalid_argument, executed no and Command %q", err, "f")
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
 }
@@ -105,7 +105,7 @@ func TestWorkerCanceled(t *testing.T) {
 	j := w.NextCall()
 	cancel()
 	if e := nodetest.AsError(t, testkit.Within(t, "the result", result).Err); !errors.Is(e, context.Canceled) || e.Executed != mpreg.ExecutedMaybe {
-		t.Errorf("got %v", e)
+		t.Errorf("got %v, want %v and executed maybe", e, context.Canceled)
 	}
 	if got, want := w.Next(), `{"role":"cancel","u":"`+j.U+`"}`; got != want {
 		t.Errorf(" got %s\nwant %s", got, want)

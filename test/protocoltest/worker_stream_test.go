@@ -62,7 +62,7 @@ func TestWorkerStream(t *testing.T) {
 			items = reader(t, c)
 			w.Respond(w.NextCall(), "7")
 			if got := testkit.Within(t, "the result", items); got.Value != 7 || got.Err != nil {
-				t.Errorf("got %v", got)
+				t.Errorf("got %v, want 7", got)
 			}
 			ended(t, items)
 		})
@@ -108,7 +108,7 @@ func TestWorkerStreamFails(t *testing.T) {
 			j := w.NextCall()
 			w.SendItem(j, "1")
 			if got := testkit.Within(t, "an item", items); got.Value != 1 || got.Err != nil {
-				t.Fatalf("got %v", got)
+				t.Fatalf("got %v, want 1", got)
 			}
 			test.end(w, j)
 			for got := range items {
@@ -138,7 +138,7 @@ func TestWorkerStreamAbandoned(t *testing.T) {
 	j := w.NextCall()
 	w.SendItem(j, "5")
 	if got := testkit.Within(t, "an item", left); got.Value != 5 || got.Err != nil {
-		t.Fatalf("got %v", got)
+		t.Fatalf("got %v, want 5", got)
 	}
 	var heard []string
 	for len(heard) == 0 || !strings.Contains(heard[len(heard)-1], "cancel") {

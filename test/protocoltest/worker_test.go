@@ -100,7 +100,7 @@ func TestWorkerHellosAdd(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if f, ok := s.Lookup("g", "a"); !ok || f.String() != "(...any) any" {
-		t.Errorf("got %v, %t", f, ok)
+		t.Errorf("got %v, %t; want %q", f, ok, "(...any) any")
 	}
 	if d := s.Describe("g"); len(d) != 1 || !d[0].Idempotent || d[0].Doc != "new" {
 		t.Errorf("got %+v", d)
@@ -297,7 +297,7 @@ func TestWorkerHooks(t *testing.T) {
 	c := nodetest.Connect(t, s.URL())
 	_, err := c.Call(t.Context(), "f", 1, 2)
 	if e := nodetest.AsError(t, err); e.Code != mpreg.PermissionDenied || e.Executed != mpreg.ExecutedNo {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want permission_denied and executed no", err)
 	}
 	roundTrip(w, c, "f") // this is the first call that the worker gets
 	if n := passed.Load(); n != 1 {

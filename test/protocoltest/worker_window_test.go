@@ -221,7 +221,7 @@ func TestCanceledStreamThatHasEnded(t *testing.T) {
 			synctest.Wait()
 			cancel()
 			if e := nodetest.AsError(t, result().Err); e.Code != mpreg.Canceled {
-				t.Errorf("got %v", e)
+				t.Errorf("got %v, want canceled", e)
 			}
 			bytesBefore(w.Socket, `"role":"cancel"`) // skips acks
 			roundTrip(w, client, "f")

@@ -94,7 +94,7 @@ func testGzip(t *testing.T, p *proxy) {
 	testkit.Must(t, err)
 	testkit.Must(t, w.Close())
 	if got, err := p.text(t.Context(), http.MethodPost, "/call/echo", &body, "Content-Encoding", "gzip"); got != want {
-		t.Errorf("got %.40s, %v", got, err)
+		t.Errorf("got %.40s, %v; want %v", got, err, want)
 	}
 }
 
@@ -102,7 +102,7 @@ func testGzip(t *testing.T, p *proxy) {
 func testHeader(t *testing.T, p *proxy) {
 	got, err := p.text(t.Context(), http.MethodPost, "/call/header", strings.NewReader(`"user_id"`), "Mpreg-Header-user_id", "7")
 	if got != `"7"` {
-		t.Errorf("got %s, %v", got, err)
+		t.Errorf("got %s, %v; want %s", got, err, `"7"`)
 	}
 }
 

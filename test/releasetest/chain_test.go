@@ -28,12 +28,12 @@ func TestChains(t *testing.T) {
 			response, err := client.Do(t.Context(), r)
 			testkit.Must(t, err)
 			if sum, err := mpreg.Get[int](response, last); err != nil || sum != 10 {
-				t.Errorf("%s: got %d, %v", function, sum, err)
+				t.Errorf("%s: got %d, %v; want 10", function, sum, err)
 			}
 			r.Add(function, last, "five").Named("culprit")
 			_, err = client.Do(t.Context(), r)
 			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidArgument || e.Command != "culprit" || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("%s: got %v", function, err)
+				t.Errorf("%s: got %v, want invalid_argument, Command %q and executed no", function, err, "culprit")
 			}
 			testkit.Must(t, client.Close())
 		}

@@ -40,7 +40,7 @@ func TestNewerOptionsRejected(t *testing.T) {
 			build(r)
 			_, err := client.Do(t.Context(), r)
 			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want invalid_request and executed no", name, err)
 			}
 			message, err := r.MarshalJSON()
 			testkit.Must(t, err)

@@ -37,7 +37,7 @@ func TestCommandOptions(t *testing.T) {
 			build(r)
 			_, err := client(released).Do(t.Context(), r)
 			if e := nodetest.AsError(t, err); e.Code != mpreg.InvalidRequest || e.Executed != mpreg.ExecutedNo {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want invalid_request and executed no", name, err)
 			}
 			message, err := r.MarshalJSON()
 			testkit.Must(t, err)

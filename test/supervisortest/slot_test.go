@@ -206,7 +206,7 @@ func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
 	old.SendItem(stream, "1")
 	old.EndStream(stream, 1)
 	if got := testkit.Within(t, "the stream", items); got.Value != 1 || got.Err != nil {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want 1", got)
 	}
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
 	next.end(0)

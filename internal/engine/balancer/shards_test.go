@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func TestPatternWithoutMatch(t *testing.T) {
 	env := threeShards(t)
 	r := enginetest.Request(enginetest.AtEach("a", "f", "zone=*", "shard=1"))
 	_, _, err := findShards(t.Context(), t, env, r)
-	enginetest.WantError(t, err, rpcerr.NotFound, rpcerr.ExecutedNo)
+	testkit.WantError(t, "call", err, rpcerr.NotFound, rpcerr.ExecutedNo)
 
 	r.Commands[0].Options.Optional = new(wire.Optional)
 	shards, leftOut, err := findShards(t.Context(), t, env, r)
@@ -95,7 +96,7 @@ func TestFanOutWaitsForRequiredShards(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, _, err := findShards(ctx, t, env, r)
-		enginetest.WantError(t, err, rpcerr.DeadlineExceeded, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", err, rpcerr.DeadlineExceeded, rpcerr.ExecutedNo)
 		if ctx.Err() != nil {
 			t.Error("the wait left no time for a response")
 		}
@@ -123,9 +124,9 @@ func TestShardOfRestartingWorker(t *testing.T) {
 			t.Errorf("with other shards: got %q, left out %v, %v", got, leftOut, err)
 		}
 		_, _, err := find("rack=*")
-		enginetest.WantError(t, err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", err, rpcerr.NotFound, rpcerr.ExecutedNo)
 		_, _, err = find("zone=*")
-		enginetest.WantError(t, err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 
 		restart()
 		time.AfterFunc(maxRestartWait/2, func() { enginetest.Register(t, env, "f", func() {}, "shard=4", "zone=a") })

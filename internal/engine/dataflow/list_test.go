@@ -7,6 +7,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -60,7 +61,7 @@ func TestMapNeedsList(t *testing.T) {
 	withTable(t, mapAndUse, func(t *testing.T, f *fixture) {
 		f.finish(0, enginetest.JSON("7"), false)
 		l, err := f.NewList(f.Record(1), nil)
-		enginetest.WantError(t, err, rpcerr.InvalidArgument, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", err, rpcerr.InvalidArgument, rpcerr.ExecutedNo)
 		if l.Len() != 0 {
 			t.Errorf("%d elements, want none", l.Len())
 		}
@@ -74,7 +75,7 @@ func TestListFailsOnceItExceedsResponse(t *testing.T) {
 		if err := l.Store(&Outcome{Record: l.Element(0), Value: large}); err != nil {
 			t.Fatal(err)
 		}
-		enginetest.WantError(t, l.Store(&Outcome{Record: l.Element(1), Value: large}), rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
+		testkit.WantError(t, "call", l.Store(&Outcome{Record: l.Element(1), Value: large}), rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
 	})
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -119,7 +118,7 @@ func TestErrorDoesNotCallRunningHolderLost(t *testing.T) {
 			f.finish(0, f.holder.Lease(1), false)
 			f.fetchError.Store(response)
 			err := <-f.failFetch(t.Context(), f.consumer(1), "a")
-			enginetest.WantError(t, err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 			if !strings.Contains(err.Error(), want) {
 				t.Errorf("got %q, want %q", err, want)
 			}

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -74,7 +74,7 @@ func TestConsumerDoesNotInheritTimeout(t *testing.T) {
 		defer cancel()
 		impatient := f.miss(ctx, f.consumer(1), "a")
 		patient := f.miss(t.Context(), f.consumer(2), "a")
-		enginetest.WantError(t, <-impatient, rpcerr.DeadlineExceeded, rpcerr.ExecutedYes)
+		testkit.WantError(t, "call", <-impatient, rpcerr.DeadlineExceeded, rpcerr.ExecutedYes)
 		if err := <-patient; err != nil || len(*started) != 2 {
 			t.Errorf("got %v after %d runs, want the second consumer to take over", err, len(*started))
 		}
@@ -84,7 +84,7 @@ func TestConsumerDoesNotInheritTimeout(t *testing.T) {
 func TestOnlyIdempotentResultIsRecomputed(t *testing.T) {
 	withTable(t, twoConsumers, func(t *testing.T, f *fixture) {
 		f.finish(0, f.holder.Lease(1), false)
-		enginetest.WantError(t, <-f.miss(t.Context(), f.consumer(1), "a"), rpcerr.Unavailable, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", <-f.miss(t.Context(), f.consumer(1), "a"), rpcerr.Unavailable, rpcerr.ExecutedNo)
 	})
 }
 

@@ -144,7 +144,7 @@ func TestHeldBytesAreLimited(t *testing.T) {
 	withTable(t, []wire.Command{command("a", "f"), command("b", "f")}, func(t *testing.T, f *fixture) {
 		f.job.Node.Config.MaxMessageBytes = 100 / job.MaxHeldFactor
 		f.finish(0, large, false)
-		enginetest.WantError(t, f.Store(&Outcome{Record: f.Record(1), Value: enginetest.JSON("1")}), rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
+		testkit.WantError(t, "call", f.Store(&Outcome{Record: f.Record(1), Value: enginetest.JSON("1")}), rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
 	})
 }
 
@@ -160,7 +160,7 @@ func TestRoutingKeyFromResult(t *testing.T) {
 		f.finish(0, enginetest.JSON(`{"user":[]}`), false)
 		c := f.Consumer(f.Record(1))
 		_, err := c.Resolve()
-		enginetest.WantError(t, err, rpcerr.InvalidArgument, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", err, rpcerr.InvalidArgument, rpcerr.ExecutedNo)
 	})
 }
 
@@ -174,7 +174,7 @@ func TestFailurePropagatesToFallback(t *testing.T) {
 		}
 		fallbacks.Apply(t.Context(), &Outcome{Record: f.Record(0), Err: errBoom})
 		b := Outcome{Record: f.Record(1), Err: fallbacks.MissingInput(1)}
-		enginetest.WantError(t, b.Err, rpcerr.Failed, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", b.Err, rpcerr.Failed, rpcerr.ExecutedNo)
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		fallbacks.Apply(canceled, &b)

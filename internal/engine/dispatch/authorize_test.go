@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -60,7 +61,7 @@ func TestReplacementIsAuthorizedAgain(t *testing.T) {
 					t.Errorf("authorized %q, want %q", *asked, row.asked)
 				}
 				if row.code != 0 {
-					enginetest.WantError(t, got.Err, row.code, row.executed)
+					testkit.WantError(t, "call", got.Err, row.code, row.executed)
 					wantRequests(t, remote, 1)
 					return
 				}
@@ -97,7 +98,7 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 		wantValue(t, forwarded("f", "eu", "gpu"), "1", "self")
 		for _, authorized := range [][]string{nil, {"eu"}, {"gpu"}, {"eu", "gpu", "public"}} {
 			failure := forwarded("f", authorized...).Err
-			enginetest.WantError(t, failure, rpcerr.NotFound, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", failure, rpcerr.NotFound, rpcerr.ExecutedNo)
 			if has, _ := failure.Details[rpcerr.DetailOfferLocs].([]string); !slices.Equal(has, []string{"eu", "gpu"}) {
 				t.Errorf("authorized for %q: the node reports %q", authorized, has)
 			}
@@ -105,6 +106,6 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 
 		n.connect("next", hasOnly(rpcerr.ExecutedNo, "us"), wire.Offer{Name: "moved", Locs: []string{"us"}})
 		wantValue(t, forwarded("moved", "us"), "1", "next")
-		enginetest.WantError(t, forwarded("moved").Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 	})
 }

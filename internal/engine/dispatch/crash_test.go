@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -19,7 +20,7 @@ func TestRecomputationsShareCrashes(t *testing.T) {
 			var task Task
 			task.Init(t.Context(), r, &Spec{Owner: new(owner), Command: &r.job.Request.Commands[0], Rerun: true})
 			task.Work()
-			enginetest.WantError(t, task.Result().Err, code, rpcerr.ExecutedMaybe)
+			testkit.WantError(t, "call", task.Result().Err, code, rpcerr.ExecutedMaybe)
 		}
 		if second := wantRequests(t, crashing, 2)[1]; second.Crashes.Count != 1 {
 			t.Errorf("the second attempt carried %+v", second.Crashes)

@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/rpcerr/verdict"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestMayRetry(t *testing.T) {
@@ -87,7 +88,7 @@ func TestRetryOnAnotherNode(t *testing.T) {
 				second := n.connect("second", enginetest.Returns("2"), offer(row.second, "x"))
 				got := n.call(callOfF())
 				if !row.retried {
-					enginetest.WantError(t, got.Err, row.failure.Code, row.failure.Executed)
+					testkit.WantError(t, "call", got.Err, row.failure.Code, row.failure.Executed)
 					wantRequests(t, second, 0)
 					return
 				}
@@ -106,7 +107,7 @@ func TestAttemptsAreLimitedAndKeepExecuted(t *testing.T) {
 		for i := range 2 * route.MaxAttempts {
 			remotes = append(remotes, n.connect(strconv.Itoa(i), enginetest.Fails(errDraining), offer(true, "x")))
 		}
-		enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.Unavailable, rpcerr.ExecutedMaybe)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.Unavailable, rpcerr.ExecutedMaybe)
 		attempts := 0
 		for _, remote := range remotes {
 			attempts += len(remote.Requests())
@@ -133,7 +134,7 @@ func TestRetryBudget(t *testing.T) {
 		n.connect("full", enginetest.Fails(errFull), offer(false))
 		second := n.connect("second", enginetest.Returns("2"), offer(false, "x"))
 		n.spendOverloadBudget(route.Prospect{Fits: true})
-		enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
 		wantRequests(t, second, 0)
 	})
 }
@@ -152,7 +153,7 @@ func TestOverloadSpendsOnlyItsOwnBudget(t *testing.T) {
 		n.connect("first", enginetest.Fails(errFull), offer(false))
 		n.connect("second", enginetest.Fails(errFull), offer(false))
 		for range 200 {
-			enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.ResourceExhausted, rpcerr.ExecutedNo)
 		}
 		if own, shared := n.spendOverloadBudget(route.Prospect{}), n.dispatcher.Retries.Remaining(); own != 0 || shared != 100 {
 			t.Errorf("retries left: %d for f, %d for other failures", own, shared)
@@ -167,7 +168,7 @@ func TestOnlyCoordinatorRetries(t *testing.T) {
 		r := callOfF()
 		r.Hops = 1
 		got := n.serve(enginetest.NewJobFrom(t, n.Env, job.NodeOrigin("peer", "coordinator", r), r))
-		enginetest.WantError(t, got.Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", got.Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 		wantRequests(t, second, 0)
 	})
 }

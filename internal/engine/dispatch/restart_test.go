@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -22,7 +23,7 @@ func restartOfF() *registry.Restart {
 
 func wantRestarting(t *testing.T, got Result) {
 	t.Helper()
-	enginetest.WantError(t, got.Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+	testkit.WantError(t, "call", got.Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 	if !rpcerr.IsRestarting(got.Err) {
 		t.Errorf("got the details %v", got.Err.Details)
 	}
@@ -35,7 +36,7 @@ func TestCallWaitsForRestart(t *testing.T) {
 
 		other := callOfF()
 		other.Commands[0].Locs = []string{"cpu"}
-		enginetest.WantError(t, n.call(other).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(other).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 
 		optional := n.request(t.Context(), enginetest.NewJob(t, n.Env, callOfF()))
 		wantRestarting(t, <-start(t.Context(), optional, Spec{Optional: true}))
@@ -66,7 +67,7 @@ func TestRestartEndsWithoutFunction(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.setRestart(restartOfF())
 		time.AfterFunc(time.Second, func() { n.setRestart(nil) })
-		enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 	})
 }
 

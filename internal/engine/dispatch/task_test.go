@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/enginetest"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -28,7 +29,7 @@ func TestCancelFlights(t *testing.T) {
 		}
 		cancel()
 		r.CancelFlights()
-		enginetest.WantError(t, (<-ended).Err, rpcerr.Canceled, rpcerr.ExecutedMaybe)
+		testkit.WantError(t, "call", (<-ended).Err, rpcerr.Canceled, rpcerr.ExecutedMaybe)
 		synctest.Wait()
 		if got := silent.Notices(); !slices.Equal(got, []string{"cancel"}) {
 			t.Errorf("the node got %q, want a cancellation", got)
@@ -38,7 +39,7 @@ func TestCancelFlights(t *testing.T) {
 
 func TestWaitForRoute(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
-		enginetest.WantError(t, n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 		r := callOfF()
 		r.WaitForRoute = true
 		time.AfterFunc(time.Hour, func() { enginetest.Register(t, n.Env, "f", func() int { return 1 }) })
@@ -71,7 +72,7 @@ func TestGoexitEndsPick(t *testing.T) {
 					r := callOfF()
 					r.Hedge = where == "hedged"
 					r.HedgeMS = 10
-					enginetest.WantError(t, n.call(r).Err, rpcerr.Internal, rpcerr.ExecutedYes)
+					testkit.WantError(t, "call", n.call(r).Err, rpcerr.Internal, rpcerr.ExecutedYes)
 				})
 			})
 		}
@@ -147,7 +148,7 @@ func TestFollowersOfLostChainMayHaveRun(t *testing.T) {
 		if names, _ := failure.Details[detailChain].([]any); !slices.Equal(names, []any{"a", "b", "c"}) {
 			t.Errorf("got %v with %v, want the whole chain", failure, failure.Details)
 		}
-		enginetest.WantError(t, (<-start(t.Context(), r, spec(1))).Err, rpcerr.NotFound, rpcerr.ExecutedMaybe)
+		testkit.WantError(t, "call", (<-start(t.Context(), r, spec(1))).Err, rpcerr.NotFound, rpcerr.ExecutedMaybe)
 		wantRequests(t, remote, 1)
 	})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/resultstore"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -109,15 +108,6 @@ func NewJobFrom(t testing.TB, env *Env, origin job.Origin, r *wire.Request) *job
 
 // JSON returns the value with the given text.
 func JSON(text string) codec.Value { return codec.Raw(codec.JSON{}, []byte(text)) }
-
-// WantError fails the test unless err has the given code and execution status.
-func WantError(t testing.TB, err error, code rpcerr.Code, executed rpcerr.Executed) {
-	t.Helper()
-	e, _ := rpcerr.Find(err)
-	if e == nil || e.Code != code || e.Executed != executed {
-		t.Fatalf("got the error %v; want %s, executed: %v", err, code.String(), executed)
-	}
-}
 
 func must(t testing.TB, err error) {
 	t.Helper()

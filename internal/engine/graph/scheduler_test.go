@@ -115,7 +115,7 @@ func TestFirstFailureCancelsTheRest(t *testing.T) {
 		enginetest.Register(t, env, "tick", func() { testkit.Pass(time.Second) })
 		h := start(t, env, command("a", "slow"), command("b", "silent"), command("c", "tick"), command("d", "unknown", "c"), command("e", "slow", "a"))
 		failure := <-h.failed
-		enginetest.WantError(t, failure, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", failure, rpcerr.NotFound, rpcerr.ExecutedNo)
 		synctest.Wait()
 		if failure.Details[rpcerr.DetailPartial] != true || len(h.ended) > 0 || !slices.Equal(remote.Notices(), []string{"cancel"}) {
 			t.Errorf("details %v, ended: %v, the other node got %q", failure.Details, len(h.ended) > 0, remote.Notices())
@@ -157,7 +157,7 @@ func TestFanOutCanceledBeforeFirstCall(t *testing.T) {
 			h := newHost(t, env, r)
 			h.parts.Job.Gate.Close()
 			h.Start(t.Context(), job.Carrier{})
-			enginetest.WantError(t, <-h.ended, rpcerr.Canceled, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", <-h.ended, rpcerr.Canceled, rpcerr.ExecutedNo)
 		}
 	})
 }
@@ -170,7 +170,7 @@ func TestFallbackDoesNotHideMissingShards(t *testing.T) {
 		c.Options.RequireShards = 1
 		start(t, env, c).wantResult(t, "[-1]")
 		c.Options.RequireShards = 2
-		enginetest.WantError(t, <-start(t, env, c).ended, rpcerr.Unavailable, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", <-start(t, env, c).ended, rpcerr.Unavailable, rpcerr.ExecutedNo)
 	})
 }
 

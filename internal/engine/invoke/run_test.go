@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/report"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -86,7 +87,7 @@ func TestHooksRunInOrder(t *testing.T) {
 		}
 		enginetest.Register(t, env, "f", func() error { return visit("function") }, "eu")
 		_, err := run(t, newRunner(env), enginetest.Command("a", "f"))
-		enginetest.WantError(t, err, want.code, want.executed)
+		testkit.WantError(t, "call", err, want.code, want.executed)
 		if !slices.Equal(called, hooks[:failing+1]) {
 			t.Errorf("called %q, want %q", called, hooks[:failing+1])
 		}
@@ -99,7 +100,7 @@ func TestRunEndsAfterPanicAndGoexit(t *testing.T) {
 	enginetest.Register(t, env, "panics", func() { panic("boom") })
 	for _, function := range []string{"exits", "panics"} {
 		_, err := run(t, newRunner(env), enginetest.Command("a", function))
-		enginetest.WantError(t, err, rpcerr.Internal, rpcerr.ExecutedYes)
+		testkit.WantError(t, "call", err, rpcerr.Internal, rpcerr.ExecutedYes)
 	}
 }
 

@@ -383,7 +383,7 @@ func TestStreamAsWhole(t *testing.T) {
 	for n, want := range map[int]string{0: "[]", 3: "[0,1,2]"} {
 		v, err := s.invoke(counting(n, nil))
 		if err != nil || v.String() != want {
-			t.Errorf("%d: %v, %v", n, v, err)
+			t.Errorf("%d: %v, %v; want %v", n, v, err, want)
 		}
 	}
 	yielded := 0

@@ -10,6 +10,7 @@ import (
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/resultstore"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -71,7 +72,7 @@ func TestLoadSaysWhatIsLost(t *testing.T) {
 			"too large":    {(&wire.Lease{Node: "gone", Size: 1 << 40}).Value(), rpcerr.ResourceExhausted, nil},
 		} {
 			_, err := load(t, env, row.input)
-			enginetest.WantError(t, err, row.code, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", err, row.code, rpcerr.ExecutedNo)
 			if lost := rpcerr.From(err).Details[rpcerr.DetailLostResult]; lost != row.lost {
 				t.Errorf("%s: the lost result is %v, want %v", name, lost, row.lost)
 			}

@@ -101,7 +101,7 @@ func TestKillAfterIgnoredStop(t *testing.T) {
 	defer cancel()
 	p.Stop(ctx)
 	if err := p.Wait(); !errors.Is(err, process.ErrIgnoredStop) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want %v", err, process.ErrIgnoredStop)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestFailure(t *testing.T) {
 	log := &testkit.Journal{All: true}
 	err := start(t, command("broken"), log.Logger()).Wait()
 	if got := fmt.Sprint(err); !strings.HasPrefix(got, "exit status 3 (last output") || !strings.HasSuffix(got, `: "out of memory")`) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the prefix %q and the suffix %s", err, "exit status 3 (last output", `: "out of memory")`)
 	}
 	log.Await(t, "INFO out of memory")
 }
@@ -143,7 +143,7 @@ func TestOrphans(t *testing.T) {
 			out := bufio.NewReader(stdout)
 			for range 2 { // from the parent and from its descendant
 				if line, err := out.ReadString('\n'); line != "ready\n" {
-					t.Fatalf("got %q, %v", line, err)
+					t.Fatalf("got %q, %v; want %q", line, err, "ready\n")
 				}
 			}
 			testkit.Must(t, parent.Process.Kill())

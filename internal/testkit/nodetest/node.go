@@ -145,9 +145,12 @@ func StateAt(s *mpreg.Server, id string) mpreg.MemberState {
 // AsError returns err as an *mpreg.Error, which all errors of calls are.
 func AsError(t testing.TB, err error) *mpreg.Error {
 	t.Helper()
+	if err == nil {
+		t.Fatal("the call succeeded, want an error")
+	}
 	e, ok := errors.AsType[*mpreg.Error](err)
 	if !ok {
-		t.Fatalf("want an *mpreg.Error, got %v", err)
+		t.Fatalf("got the %T %q, want an *mpreg.Error", err, err)
 	}
 	return e
 }
