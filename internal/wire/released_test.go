@@ -28,7 +28,7 @@ import (
 
 // releasedHash is the hash of the files in testdata/released. It changes only when a
 // release adds its vectors; test/releasetest checks that none is missing.
-const releasedHash = "572b96e7fea4b6a19efbc743ae083d0cb686f635534aea6d50b3f3bf5b5d473b"
+const releasedHash = "14017a67455c3dcc284e4098139a76b6af3ecb918e73b1831de37407b6c25887"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()

@@ -23,7 +23,7 @@ func TestAttachments(t *testing.T) {
 	tagged, _ := hex.DecodeString("83" + "d855480000c03f00002040" + "c482211907c6" + "d82550000102030405060708090a0b0c0d0e0f")
 	const id = "00010203-0405-0607-0809-0a0b0c0d0e0f"
 	const kind = "[]interface {} [[1.5 2.5] 19.9 " + id + "]"
-	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
+	eachReleaseBefore(t, thirdRelease, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}, KeepBytes: 1})
 		dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.cbor"}}

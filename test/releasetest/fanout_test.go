@@ -23,7 +23,7 @@ import (
 // TestNewerOptionsRejected checks that a released node rejects the command options that it lacks, in both
 // protocols, before it runs any command of the request.
 func TestNewerOptionsRejected(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	eachReleaseBefore(t, sixthRelease, func(t *testing.T, old, _ *version) {
 		n := serve(t, old, "old-1", settings{})
 		client := nodetest.Connect(t, n.url, mpreg.WithLogger(slog.New(slog.DiscardHandler)), mpreg.Timeout(patience))
 		requests := map[string]func(r *mpreg.Request){

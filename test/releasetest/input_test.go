@@ -15,7 +15,7 @@ import (
 // TestInputStreams checks that a call with an input stream is not executed if a node of an early release is
 // on its path, and that a list works instead.
 func TestInputStreams(t *testing.T) {
-	eachEarlyRelease(t, func(t *testing.T, old, _ *version) {
+	eachReleaseBefore(t, thirdRelease, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		today := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 		var sums atomic.Int32
