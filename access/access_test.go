@@ -232,7 +232,7 @@ func TestJWT(t *testing.T) {
 		if (err == nil) != row.ok {
 			t.Errorf("%s: %v", name, err)
 		}
-		if row.ok && (!(claimRule{"groups", "admin*"}).match(found) || (claimRule{"groups", "guests"}).match(found) || (claimRule{"sub", "*"}).match(found)) {
+		if row.ok && (!(claimRule{"groups", "admin*"}).match(found.claims) || (claimRule{"groups", "guests"}).match(found.claims) || (claimRule{"sub", "*"}).match(found.claims)) {
 			t.Errorf("%s: claims %v", name, found)
 		}
 	}

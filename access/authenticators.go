@@ -34,7 +34,7 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 		if err != nil {
 			return mpreg.Identity{}, err
 		}
-		id, err := identity(found)
+		id, err := identity(found.claims)
 		if id.Expires.IsZero() {
 			id.Expires = time.Unix(until, 0)
 		}

@@ -187,10 +187,10 @@ func FuzzClaims(f *testing.F) {
 				if strings.Contains(err.Error(), encode(signature)) {
 					t.Fatalf("the error quotes the token: %v", err)
 				}
-			case until <= time.Now().Unix() || !maps.Equal(got.texts(), claims(want).texts()):
+			case until <= time.Now().Unix() || !maps.Equal(got.texts, claims(want).texts()):
 				t.Fatalf("got %v until %d", got, until)
-			case rules.match(got) != (hasValue(want["sub"], "u") && hasScope(want["scope"], "write")):
-				t.Fatalf("rules match: %v", rules.match(got))
+			case rules.match(got.claims) != (hasValue(want["sub"], "u") && hasScope(want["scope"], "write")):
+				t.Fatalf("rules match: %v", rules.match(got.claims))
 			}
 			for _, forged := range []string{string(payload), unsigned + ".", encode([]byte(`{"alg":"none"}`)) + "." + encode(payload) + "."} {
 				if _, _, err := reader.read(t.Context(), log, forged); err == nil {

@@ -3,18 +3,13 @@ package access
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/hook"
 )
-
-// recheck is how often a connection's credentials are checked against the current file.
-const recheck = 30 * time.Second
 
 // guard enforces an access file on one node.
 type guard struct {
@@ -25,44 +20,29 @@ type guard struct {
 	rates sync.Map // caller name → *limiter, which survives reloads that do not change its settings
 }
 
-// Authenticate is the node's [mpreg.Authenticator].
-func (g *guard) Authenticate(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
-	var certificate *x509.Certificate
-	if c.TLS != nil && len(c.TLS.VerifiedChains) > 0 {
-		certificate = c.TLS.PeerCertificates[0]
-	}
-	found, err := g.file.source.Latest(g.log).identify(ctx, g.log, c.Token, certificate)
-	if err != nil {
-		return mpreg.Identity{}, err
-	}
-	identity := mpreg.Identity{Name: found.Name, Claims: found.claims, Node: found.Node, Worker: found.Offer, Recheck: recheck}
-	if found.until > 0 {
-		identity.Expires = time.Unix(found.until, 0)
-	}
-	return identity, nil
-}
+// policy returns the current version of the file.
+func (g *guard) policy() *policy { return g.file.source.Latest(g.log) }
 
 // Decide authorizes a call that enters the cluster; see [hook.AccessFile].
 func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
-	p := g.file.source.Latest(g.log)
+	r := g.rightsOf(call.Caller)
 	locs := call.OfferLocs
 	if locs == nil {
 		locs = call.Locs
 	}
-	v := p.decide(call.Caller, call.Function, locs)
-	c := p.byName[call.Caller]
+	v := r.decide(call.Function, locs)
 	if v.allowed && call.Function == "mpreg.describe" {
 		var err error
-		if v, err = p.mayDescribe(c, call.Args); err != nil {
+		if v, err = r.mayDescribe(call.Args); err != nil {
 			return failWith(err)
 		}
 	}
 	if !v.allowed {
 		return g.refusal(mpreg.PermissionDenied, v.why)
 	}
-	audited := p.audit.first(call.Function) != ""
-	if !g.withinRate(c) {
-		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", call.Caller, c.Rate)
+	audited := r.policy.audit.first(call.Function) != ""
+	if c := r.entry; !g.withinRate(c) {
+		why := fmt.Sprintf("rate limit exceeded for %q (%v calls per second)", c.Name, c.Rate)
 		if c.Burst > 0 {
 			why += fmt.Sprintf(", or its burst of %d", c.Burst)
 		}
@@ -84,18 +64,18 @@ func (g *guard) Stale() bool { return g.file.source.Stale(g.log) }
 func (g *guard) Audit() hook.AuditLog { return g.audit.queue }
 
 // Allows implements [hook.AccessRules].
-func (g *guard) Allows(caller, function string, locs []string) bool {
-	return g.file.source.Latest(g.log).decide(caller, function, locs).allowed
+func (g *guard) Allows(sender hook.Caller, function string, locs []string) bool {
+	return g.rightsOf(sender).decide(function, locs).allowed
 }
 
 // Preauthorize implements [hook.AccessRules].
-func (g *guard) Preauthorize(caller, function string, locs []string) (hook.Permit, bool) {
-	p := g.file.source.Latest(g.log)
-	audited := p.audit.first(function) != "" // the log must not list a call that is never made
-	if audited || !p.decide(caller, function, locs).allowed {
+func (g *guard) Preauthorize(sender hook.Caller, function string, locs []string) (hook.Permit, bool) {
+	r := g.rightsOf(sender)
+	audited := r.policy.audit.first(function) != "" // the log must not list a call that is never made
+	if audited || !r.decide(function, locs).allowed {
 		return nil, false
 	}
-	c := p.byName[caller]
+	c := r.entry
 	if c.Rate == 0 {
 		return nil, true
 	}
@@ -124,7 +104,7 @@ func (g *guard) refusal(code mpreg.Code, why string) mpreg.Authorizer {
 	return func(ctx context.Context, inv *mpreg.Invocation) error {
 		info := mpreg.InfoFromContext(ctx)
 		account := info.Identity.Name
-		if g.file.source.Latest(g.log).byName[account] == nil {
+		if g.policy().byName[account] == nil {
 			account = "" // other nodes may forward any number of names
 		}
 		g.audit.refused(ctx, account, &info, inv, why)
@@ -136,7 +116,7 @@ func (g *guard) refusal(code mpreg.Code, why string) mpreg.Authorizer {
 // with a different access file, or none.
 func (g *guard) AuthorizeDrain(ctx context.Context, inv *mpreg.Invocation) error {
 	name := mpreg.InfoFromContext(ctx).Identity.Name
-	v := g.file.source.Latest(g.log).decide(name, inv.Function, inv.OfferLocs)
+	v := g.policy().decide(name, inv.Function, inv.OfferLocs)
 	if !v.allowed {
 		return g.refusal(mpreg.PermissionDenied, v.why)(ctx, inv)
 	}

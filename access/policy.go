@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 )
 
@@ -30,47 +31,80 @@ var (
 	errNoIssuer = errors.New("the token is a JWT, but there is no [jwt] table")
 )
 
+// credentials are what a caller has proved, in a form that any version of the file can match without I/O.
+type credentials struct {
+	token       hash              // zero if the caller has sent no token
+	jwt         *verifiedToken    // nil unless the token was verified as a JWT
+	certificate *x509.Certificate // nil if there is a token, which takes precedence
+}
+
 // known is an authenticated caller.
 type known struct {
 	*caller
-	claims map[string]string // of its JWT
-	until  int64             // when the JWT expires, in Unix seconds; 0 if it has none
+	credentials credentials
+	until       int64 // when the JWT expires, in Unix seconds; 0 if it has none
 }
 
 // identify returns the caller for a token or certificate. Its error is logged but not sent to
 // the peer.
 func (p *policy) identify(ctx context.Context, log *slog.Logger, token string, certificate *x509.Certificate) (known, error) {
+	presented := credentials{certificate: certificate}
 	if token != "" {
-		if c := p.byToken[sha256.Sum256([]byte(token))]; c != nil {
-			return known{caller: c}, nil
-		}
-		if p.jwt == nil {
-			if found, ok := unverifiedClaims(token); ok {
-				return known{}, fmt.Errorf("%w in %s (iss is %s; aud is %s)",
-					errNoIssuer, p.name, quoteClaim(found["iss"]), quoteAudience(found["aud"]))
-			}
-			return known{}, fmt.Errorf("no caller in %s has this token", p.name)
-		}
-		claims, until, err := p.jwt.read(ctx, log, token)
-		if err != nil {
-			return known{}, err
-		}
-		for _, c := range p.callers {
-			if (c.WithoutAudience || claims.hasAudience()) && c.rules.match(claims) {
-				return known{c, claims.texts(), until}, nil
-			}
-		}
-		return known{}, p.jwt.explain(fmt.Errorf("subject %.128q: %w in %s", claims.texts()["sub"], errNoEntry, p.name), token)
+		presented = credentials{token: sha256.Sum256([]byte(token))}
 	}
-	if certificate == nil {
+	switch c := p.match(&presented); {
+	case c != nil:
+		return known{caller: c, credentials: presented}, nil
+	case token != "":
+		return p.identifyJWT(ctx, log, token)
+	case certificate == nil:
 		return known{}, errors.New("no token or client certificate presented")
 	}
-	for _, c := range p.callers {
-		if c.Certificate != "" && isNamed(certificate, c.Certificate) {
-			return known{caller: c}, nil
-		}
-	}
 	return known{}, fmt.Errorf("no caller in %s matches certificate %s", p.name, certificate.Subject)
+}
+
+// identifyJWT is identify for a token whose hash is not in the file.
+func (p *policy) identifyJWT(ctx context.Context, log *slog.Logger, token string) (known, error) {
+	if p.jwt == nil {
+		if found, ok := unverifiedClaims(token); ok {
+			return known{}, fmt.Errorf("%w in %s (iss is %s; aud is %s)",
+				errNoIssuer, p.name, quoteClaim(found["iss"]), quoteAudience(found["aud"]))
+		}
+		return known{}, fmt.Errorf("no caller in %s has this token", p.name)
+	}
+	verified, until, err := p.jwt.read(ctx, log, token)
+	if err != nil {
+		return known{}, err
+	}
+	presented := credentials{token: verified.digest, jwt: verified}
+	if c := p.match(&presented); c != nil {
+		return known{c, presented, until}, nil
+	}
+	return known{}, p.jwt.explain(fmt.Errorf("subject %.128q: %w in %s", verified.texts["sub"], errNoEntry, p.name), token)
+}
+
+// match returns the entry for the presented credentials, or nil.
+func (p *policy) match(presented *credentials) *caller {
+	if presented.certificate != nil {
+		return p.firstCaller(func(c *caller) bool { return isNamed(presented.certificate, c.Certificate) })
+	}
+	if c := p.byToken[presented.token]; c != nil && presented.token != (hash{}) {
+		return c
+	}
+	token := presented.jwt
+	if token == nil || p.jwt == nil || p.jwt.settings != token.settings { // other settings might not verify the token
+		return nil
+	}
+	return p.firstCaller(func(c *caller) bool {
+		return (c.WithoutAudience || token.claims.hasAudience()) && c.rules.match(token.claims)
+	})
+}
+
+func (p *policy) firstCaller(matches func(*caller) bool) *caller {
+	if i := slices.IndexFunc(p.callers, matches); i >= 0 {
+		return p.callers[i]
+	}
+	return nil
 }
 
 // isNamed reports whether pattern matches the certificate's common name, written as CN=billing,
@@ -110,10 +144,12 @@ var lookup = verdict{allowed: true, why: "every caller may list and describe the
 
 // decide reports whether the named caller may call a function that is registered with locs.
 func (p *policy) decide(name, function string, locs []string) verdict {
-	c := p.byName[name]
-	if c == nil {
-		return verdict{why: fmt.Sprintf("caller %q is not in the access file", name)}
-	}
+	return p.rightsOf(name).decide(function, locs)
+}
+
+// decide reports whether the entry allows a call of a function that is registered with locs.
+func (c *caller) decide(function string, locs []string) verdict {
+	name := c.Name
 	pattern := c.grant(function)
 	switch {
 	case pattern == "" && isLookup(function):

@@ -1,37 +1,40 @@
 package access
 
-import "github.com/mpreg/mpreg"
+import (
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
+)
 
 // MayList implements [hook.AccessRules]: a caller sees the functions that it may call.
-func (g *guard) MayList(caller string) func(function string) bool {
-	c := g.file.source.Latest(g.log).byName[caller]
-	if c == nil || c.grant("mpreg.functions") != "" { // an unknown caller is in process, or entered through another node
+func (g *guard) MayList(sender hook.Caller) func(function string) bool {
+	r := g.rightsOf(sender)
+	unknown := r.entry == nil && r.former == nil // the sender is in process, or entered through another node
+	if unknown || r.grants("mpreg.functions") {
 		return nil
 	}
-	return c.sees
+	return r.sees
 }
 
 // MayDescribeAll reports whether the caller may describe any function, so that a node need not read the argument.
-func (g *guard) MayDescribeAll(caller string) bool {
-	c := g.file.source.Latest(g.log).byName[caller]
-	return c != nil && c.grant("mpreg.describe") != ""
+func (g *guard) MayDescribeAll(sender hook.Caller) bool {
+	return g.rightsOf(sender).grants("mpreg.describe")
 }
 
-// sees reports whether c may call function at some loc.
-func (c *caller) sees(function string) bool {
-	return isLookup(function) || c.grant(canonicalName(function)) != ""
+// sees reports whether r allows a call of function at some loc.
+func (r rights) sees(function string) bool {
+	return isLookup(function) || r.grants(canonicalName(function))
 }
 
-// mayDescribe lets c describe only the functions that it sees, unless it was granted mpreg.describe. It rejects
+// mayDescribe lets a caller describe only the functions that it sees, unless it was granted mpreg.describe. It rejects
 // arguments that it cannot read, because another node might be able to.
-func (p *policy) mayDescribe(c *caller, args []mpreg.Value) (verdict, error) {
+func (r rights) mayDescribe(args []mpreg.Value) (verdict, error) {
 	var function string
 	switch {
-	case c.grant("mpreg.describe") != "":
+	case r.grants("mpreg.describe"):
 	case len(args) == 0 || args[0].DecodeArgument(&function) != nil:
 		return verdict{}, mpreg.Errorf(mpreg.InvalidArgument, "the first argument of mpreg.describe must be a function name")
-	case !c.sees(function):
-		return p.decide(c.Name, canonicalName(function), nil), nil
+	case !r.sees(function):
+		return r.decide(canonicalName(function), nil), nil
 	}
-	return p.decide(c.Name, "mpreg.describe", nil), nil
+	return r.decide("mpreg.describe", nil), nil
 }

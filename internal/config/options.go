@@ -39,6 +39,7 @@ type ServerOptions struct {
 	Mounted        bool
 	MountURL       string
 	Authenticate   hook.Authenticator
+	logIn          hook.LoginFunc  // non-nil if Authenticate is that of an access file
 	Authorize      hook.Authorizer // for commands that run here
 	AuthorizeEntry hook.Authorizer // for commands that clients send here
 	AuthorizeDrain hook.Authorizer // for mpreg.drain; nil rejects all callers

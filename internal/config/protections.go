@@ -1,6 +1,7 @@
 package config
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/mpreg/mpreg/internal/hook"
@@ -56,11 +57,28 @@ func (r *protections) record(p protection, option string, enabled bool) {
 func (o *ServerOptions) SetAuthenticator(option string, a hook.Authenticator) {
 	o.protections.record(authenticatorProtection, option, a != nil)
 	o.Authenticate = a
+	o.logIn = nil
+}
+
+// SetAccessFileAuthenticator sets the authenticator of an access file.
+func (o *ServerOptions) SetAccessFileAuthenticator(logIn hook.LoginFunc) {
+	o.SetAuthenticator(AccessFileOption, func(ctx context.Context, c hook.Credentials) (hook.Identity, error) {
+		identity, _, err := logIn(ctx, c)
+		return identity, err
+	})
+	o.logIn = logIn
 }
 
 // AuthenticatesByAccessFile reports whether the authenticator is that of an access file.
-func (o *ServerOptions) AuthenticatesByAccessFile() bool {
-	return o.protections.setBy[authenticatorProtection] == AccessFileOption
+func (o *ServerOptions) AuthenticatesByAccessFile() bool { return o.logIn != nil }
+
+// LogIn calls the node's authenticator. The login is nil unless that is the authenticator of an access file.
+func (o *ServerOptions) LogIn(ctx context.Context, c hook.Credentials) (hook.Identity, hook.Login, error) {
+	if o.logIn != nil {
+		return o.logIn(ctx, c)
+	}
+	identity, err := o.Authenticate(ctx, c)
+	return identity, nil, err
 }
 
 // SetAuthorizer implements mpreg.WithAuthorizer.

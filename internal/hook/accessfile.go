@@ -1,6 +1,10 @@
 package hook
 
-import "github.com/mpreg/mpreg/codec"
+import (
+	"context"
+
+	"github.com/mpreg/mpreg/codec"
+)
 
 // An AccessFile is what a node uses of package access, which the root package must not import.
 type AccessFile interface {
@@ -17,19 +21,19 @@ type AccessFile interface {
 // AccessRules has the methods of an [AccessFile] that need no conversion from public types.
 type AccessRules interface {
 	// MayList returns the test for the functions that a caller may see, or nil for all.
-	MayList(caller string) func(function string) bool
+	MayList(caller Caller) func(function string) bool
 
 	// MayDescribeAll reports whether a caller may describe every function. Being allowed to list them is not enough.
-	MayDescribeAll(caller string) bool
+	MayDescribeAll(caller Caller) bool
 
 	// Allows reports whether a caller may still call a registration with the given locs. It counts and logs nothing.
-	Allows(caller, function string, locs []string) bool
+	Allows(caller Caller, function string, locs []string) bool
 
 	// Preauthorize allows a call of a registration with the given locs shortly before its arguments exist. It reports false,
 	// and counts and logs nothing, if the call has to go through Decide: the file may reject it, or must log it.
 	//
 	// The permit is nil if the caller has no rate limit.
-	Preauthorize(caller, function string, locs []string) (permit Permit, ok bool)
+	Preauthorize(caller Caller, function string, locs []string) (permit Permit, ok bool)
 
 	// Stale reports whether the current contents of the file are not fully in effect.
 	Stale() bool
@@ -37,6 +41,30 @@ type AccessRules interface {
 	// Audit returns the log of the file's decisions.
 	Audit() AuditLog
 }
+
+// A Caller is the sender of a request, as an [AccessFile] sees it.
+type Caller struct {
+	// Name is the name of the sender's identity.
+	Name string
+	// Login is nil if another node or the application's authenticator has identified the sender. The file then applies
+	// the entry with that Name.
+	Login Login
+}
+
+// A Login records that one version of an access file has accepted a caller's credentials. A name alone would not do,
+// because the next version may give the same name to other credentials.
+type Login interface {
+	// Outdated reports whether the file has been reloaded since. The caller must then be authenticated again before it
+	// starts a request.
+	Outdated() bool
+
+	// Succeed makes this login stand for the running requests of previous, an earlier login of the same caller. It must
+	// be called before this login is shared.
+	Succeed(previous Login)
+}
+
+// A LoginFunc is the authenticator of an access file.
+type LoginFunc func(context.Context, Credentials) (Identity, Login, error)
 
 // A Permit reserves one call in a rate limit.
 type Permit interface {
@@ -46,7 +74,7 @@ type Permit interface {
 
 // An EntryCall is what an [AccessFile] decides on. Its fields are as in an [Invocation].
 type EntryCall struct {
-	Caller    string // the name of the caller's identity
+	Caller    Caller
 	Function  string
 	Locs      []string
 	OfferLocs []string

@@ -22,7 +22,7 @@ import (
 // result for the size of the body precedes the body.
 func (c *httpCall) readBody(prefix func(size int) []byte) ([]byte, *rpcerr.Error) {
 	limit := c.handler.node.Config.MaxMessageBytes
-	upload := c.handler.admission.NewUpload(c.quota)
+	upload := c.handler.admission.NewUpload(c.origin.Quota)
 	defer upload.Release()
 	var body bulk.Buffer
 	defer body.Release()

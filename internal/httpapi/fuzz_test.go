@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -30,9 +31,9 @@ func newUpload(t *testing.T, body []byte, step uint16, limit int, gzipped bool) 
 	if gzipped {
 		r.Header.Set("Content-Encoding", "gzip")
 	}
-	c := &httpCall{handler: h, w: httptest.NewRecorder(), r: r, quota: h.admission.NewQuota()}
+	c := &httpCall{handler: h, w: httptest.NewRecorder(), r: r, origin: job.ClientOrigin("", nil, h.admission.NewQuota())}
 	t.Cleanup(func() {
-		if spare := h.node.Config.MaxInFlightBytes / 4; !h.admission.TryAddOptional(c.quota, spare) {
+		if spare := h.node.Config.MaxInFlightBytes / 4; !h.admission.TryAddOptional(c.origin.Quota, spare) {
 			t.Error("memory is still charged")
 		}
 	})

@@ -98,7 +98,7 @@ func (c *httpCall) sees(function string) bool {
 	if filter == nil {
 		return true
 	}
-	visible := filter.MayList(c.identity.Name)
+	visible := filter.MayList(c.origin.AccessCaller())
 	return visible == nil || visible(function)
 }
 

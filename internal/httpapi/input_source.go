@@ -61,7 +61,7 @@ func (c *httpCall) newBodySource(lines, gzipped bool) *bodySource {
 	s := &bodySource{
 		w: c.w, r: c.r, lines: lines, gzipped: gzipped,
 		maxItem: config.MaxMessageBytes, timeout: config.HandshakeTimeout,
-		admission: c.handler.admission, quota: c.quota,
+		admission: c.handler.admission, quota: c.origin.Quota,
 		batches: make(chan []chunk.Item), progress: make(chan struct{}, 1),
 		closed: make(chan struct{}), ended: make(chan struct{}),
 	}

@@ -103,7 +103,7 @@ func (s *Sender) Ready(ctx context.Context) error {
 }
 
 func (s *Sender) origin(quota *admission.Quota) job.Origin {
-	return job.ClientOrigin(s.r.RemoteAddr, s.caller.Identity(), quota)
+	return s.caller.Origin(s.r.RemoteAddr, quota)
 }
 
 // enter begins a request of an authenticated caller at the address peer. It returns the request's context, which

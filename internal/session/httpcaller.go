@@ -8,7 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/logging"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -78,8 +80,11 @@ func unknownHostError(host string) *rpcerr.Error {
 		logging.Truncate(host), config.EnvVar("AdvertisedURLs"), config.EnvVar("AllowedOrigins"), alternative)
 }
 
-// Identity returns the identity from the latest successful check of the caller's credentials.
-func (c *HTTPCaller) Identity() *hook.Identity { return &c.principal.Load().identity }
+// Origin returns the origin of a request from the address peer, with the identity from the latest successful check of
+// the caller's credentials. quota may be nil.
+func (c *HTTPCaller) Origin(peer string, quota *admission.Quota) job.Origin {
+	return c.principal.Load().origin(peer, quota)
+}
 
 // MatchesRequest reports whether r came on the same connection, and with the same token and headers, as the request with
 // which the caller was authenticated. It is false on a node without an authenticator, which keeps no credentials.
@@ -93,7 +98,7 @@ func (c *HTTPCaller) MatchesRequest(r *http.Request) bool {
 }
 
 // Check returns a rejection if the caller may no longer start a request. It calls the authenticator only if
-// Identity.Recheck has passed.
+// Identity.Recheck has passed, or the access file has changed.
 func (c *HTTPCaller) Check(ctx context.Context) *rpcerr.Error {
 	p := c.principal.Load()
 	switch {
@@ -101,7 +106,7 @@ func (c *HTTPCaller) Check(ctx context.Context) *rpcerr.Error {
 		rejection := rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "caller's credentials have expired")
 		c.manager.node.ReportRejection(ctx, hook.Event{Peer: p.credentials.RemoteAddr}, "", rejection)
 		return rejection
-	case reached(p.recheckAt):
+	case reached(p.recheckAt), p.outdated():
 		renewed, rejection := c.manager.verify(ctx, p.credentials)
 		if rejection != nil {
 			return rejection

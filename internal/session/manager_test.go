@@ -49,7 +49,7 @@ func TestAuthenticateStatus(t *testing.T) {
 		r.Header.Set("Authorization", "Bearer "+tt.token)
 		r.Header.Set("Origin", tt.origin)
 		id, status, err := m.Authenticate(r, IfRequired)
-		if ok := tt.want == http.StatusOK; status != tt.want || (err == nil) != ok || ok && id.Identity().Name != "ann" {
+		if ok := tt.want == http.StatusOK; status != tt.want || (err == nil) != ok || ok && id.Origin("", nil).Identity.Name != "ann" {
 			t.Errorf("%+v: got %v, %d, %v", tt, id, status, err)
 		}
 	}

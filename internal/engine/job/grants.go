@@ -47,7 +47,7 @@ func (j *Job) WatchGrants(ctx context.Context) context.Context {
 	if !j.Request.Stream && j.Request.Input() == nil {
 		return ctx
 	}
-	caller := j.Origin.Identity.Name
+	caller := j.Origin.AccessCaller()
 	g := &Grants{byCommand: make(map[string]grant)}
 	g.allows = func(function string, locs []string) bool { return file.Allows(caller, function, locs) }
 	ctx, g.cancel = context.WithCancelCause(ctx)
