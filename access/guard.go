@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/route"
 )
 
 // guard enforces an access file on one node.
@@ -66,6 +67,15 @@ func (g *guard) Audit() hook.AuditLog { return g.audit.queue }
 // Allows implements [hook.AccessRules].
 func (g *guard) Allows(sender hook.Caller, function string, locs []string) bool {
 	return g.rightsOf(sender).decide(function, locs).allowed
+}
+
+// PermittedLocs implements [hook.AccessRules].
+func (g *guard) PermittedLocs(sender hook.Caller) route.LocSet {
+	r := g.rightsOf(sender)
+	if c := cmp.Or(r.former, r.entry); c != nil && c.At != nil {
+		return &c.locs
+	}
+	return nil
 }
 
 // Preauthorize implements [hook.AccessRules].

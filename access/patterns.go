@@ -146,3 +146,8 @@ func matches(pattern, text string) bool {
 		}
 	}
 }
+
+// ContainsAll reports whether each of locs matches a pattern.
+func (p *patterns) ContainsAll(locs []string) bool {
+	return !slices.ContainsFunc(locs, func(loc string) bool { return p.first(loc) == "" })
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -76,6 +77,8 @@ type allowingFile struct {
 	hook.AccessRules
 	finish hook.Authorizer
 }
+
+func (allowingFile) PermittedLocs(hook.Caller) route.LocSet { return nil }
 
 func (f allowingFile) Decide(hook.EntryCall) hook.Authorizer { return f.finish }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/route"
 )
 
 // An AccessFile is what a node uses of package access, which the root package must not import.
@@ -28,6 +29,9 @@ type AccessRules interface {
 
 	// Allows reports whether a caller may still call a registration with the given locs. It counts and logs nothing.
 	Allows(caller Caller, function string, locs []string) bool
+
+	// PermittedLocs returns the locs at which a caller may call, or nil for all. It is only a hint for routing.
+	PermittedLocs(caller Caller) route.LocSet
 
 	// Preauthorize allows a call of a registration with the given locs shortly before its arguments exist. It reports false,
 	// and counts and logs nothing, if the call has to go through Decide: the file may reject it, or must log it.

@@ -37,6 +37,9 @@ func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_
 		if err != nil || !next.Usable() {
 			break
 		}
+		if next.Forbidden { // waiting at a full target is better than a denial
+			continue
+		}
 		if !p.isFull(next, q) {
 			return next, true
 		}

@@ -11,7 +11,8 @@ import (
 // [route.Table.Prefer] decides between the two targets, and this file finds them.
 
 // choosePreferred returns the target for a query with preferred locs. It reports false if ordinary routing should
-// decide, because no target has all of those locs, or because the call has a key, was forwarded or names a node.
+// decide, because no target that the caller may use has all of those locs, or because the call has a key, was forwarded or
+// names a node.
 func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice, bool) {
 	if q.Key != 0 || q.Hops > 0 || q.node != "" {
 		return cluster.Choice{}, false
@@ -21,7 +22,7 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 	if len(q.Holders) > 0 {
 		held := q.Query
 		held.RequireHolder = true
-		if choice, miss := routes.Choose(&held, tried); miss == route.Found && choice.Usable() {
+		if choice, miss := routes.Choose(&held, tried); miss == route.Found && choice.Usable() && !choice.Forbidden {
 			return choice, true
 		}
 	}
@@ -29,7 +30,7 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 	preferred.Locs = q.preferredLocs()
 	preferred.Holders = nil
 	choice, miss := routes.Choose(&preferred, tried)
-	if miss != route.Found {
+	if miss != route.Found || choice.Forbidden {
 		return cluster.Choice{}, false
 	}
 	choice.Preferred = true
@@ -67,6 +68,9 @@ func (p *Picker) compareWithOthers(choice cluster.Choice, q *Query, preferred []
 	if standby {
 		elsewhere.BestRank = false
 		other, _ = routes.Choose(&elsewhere, tried)
+	}
+	if other.Forbidden {
+		other = cluster.Choice{}
 	}
 	choice = routes.Prefer(choice, other)
 	choice.Sole = choice.Sole && other.Target == nil
