@@ -35,17 +35,6 @@ func (c claims) hasAudience() bool {
 	return ok
 }
 
-// texts returns the string-valued claims, for [mpreg.Identity.Claims].
-func (c claims) texts() map[string]string {
-	texts := make(map[string]string)
-	for name, value := range c {
-		if text, ok := value.(string); ok {
-			texts[name] = text
-		}
-	}
-	return texts
-}
-
 // clampTimes limits exp and nbf to what a [time.Time] can hold. Otherwise a time in the far future would
 // overflow into the past.
 func (c claims) clampTimes() {

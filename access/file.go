@@ -107,6 +107,7 @@ func read(name string) (*policy, error) {
 	if p.jwt == nil {
 		return nil, err
 	}
+	p.jwt.named = namedClaimsOf(p.callers)
 	p.jwt.audienceOptional = slices.ContainsFunc(p.callers, func(c *caller) bool { return c.WithoutAudience })
 	return p, err
 }
