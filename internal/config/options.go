@@ -25,9 +25,10 @@ type CommonOptions struct {
 
 	RequireClientCert bool // reject callers without a certificate
 
-	tls    tlsSource                  // nil if there is none
-	token  *string                    // nil if there is none; fmt does not follow the pointer
-	tokens *textfile.Source[[]string] // overrides token if non-nil
+	tls       tlsSource                  // nil if there is none
+	token     *string                    // nil if there is none; fmt does not follow the pointer
+	tokens    *textfile.Source[[]string] // overrides token if non-nil
+	tokenFunc *tokenFunc                 // nil unless token and tokens both are
 
 	protections protections
 }
