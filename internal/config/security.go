@@ -175,6 +175,17 @@ func (o *ServerOptions) ignoredVariables(c *Config, env environment) (warnings [
 	return warnings
 }
 
+// ignoresClientToken reports whether MPREG_TOKEN is set for a node that accepts every caller. That is not a
+// [SecurityWarning], which would appear among the node's problems, because the variable may be meant for a client in the
+// same process or shell.
+func (o *ServerOptions) ignoresClientToken() bool {
+	if o.IgnoreEnvironment || o.AuthenticatesCallers() {
+		return false
+	}
+	token, _ := readEnvironmentIfPossible().Lookup(envPrefix + "TOKEN")
+	return token != ""
+}
+
 // readEnvironmentIfPossible is [readEnvironment] for a program that may not use .env at all, and so must not
 // fail because the file is unreadable, or block because it is a named pipe.
 func readEnvironmentIfPossible() environment {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -58,4 +59,14 @@ func (a *addedRoutes) find(r *http.Request) (_ http.Handler, pattern string) {
 		return nil, ""
 	}
 	return a.mux.Handler(r)
+}
+
+// hiding returns the pattern of a route that takes the GET requests for path without naming it, such as "/", or else "".
+// A route that names the path replaces the node's own on purpose.
+func (a *addedRoutes) hiding(path string) string {
+	_, pattern := a.mux.Handler(&http.Request{Method: http.MethodGet, URL: &url.URL{Path: path}})
+	if strings.HasSuffix(pattern, path) {
+		return ""
+	}
+	return pattern
 }
