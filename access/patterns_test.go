@@ -95,7 +95,7 @@ func BenchmarkLargeFile(b *testing.B) {
 		run("load/patterns", accessFile(1, n), load)
 		run("allow/patterns", accessFile(1, n), func(p *policy) { p.decide("c0", last, nil) })
 		run("deny/patterns", accessFile(1, n), func(p *policy) { p.decide("c0", "other", nil) })
-		run("list/patterns", accessFile(1, n), func(p *policy) { p.byName["c0"].sees("billing.other") })
+		run("list/patterns", accessFile(1, n), func(p *policy) { p.rightsOf("c0").sees("billing.other") })
 		run("load/callers", accessFile(n, 1), load)
 		run("identify/callers", accessFile(n, 1), func(p *policy) { _, _ = p.identify(b.Context(), nil, "7", nil) })
 	}

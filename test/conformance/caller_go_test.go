@@ -59,6 +59,9 @@ func newGoClient(t *testing.T, e endpoint, c codec.Codec) *mpreg.Client {
 	if e.tls != nil {
 		opts = append(opts, mpreg.WithTLS(e.tls), mpreg.WithToken(e.token))
 	}
+	if e.renewToken != nil {
+		opts = append(opts, mpreg.WithTokenFunc(func(context.Context) (string, error) { return e.renewToken(), nil }))
+	}
 	if e.tokenFile != "" {
 		token, err := mpreg.TokenFromFile(e.tokenFile)
 		testkit.Must(t, err)

@@ -1,7 +1,6 @@
 package conformance_test
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"os"
@@ -38,6 +37,7 @@ type cluster struct {
 	ca         *testkit.CA
 	cert, key  string
 	accessFile *access.File
+	accessPath string
 	metrics    *prometheus.Registry // of the entry node
 }
 
@@ -53,7 +53,8 @@ func startCluster(t *testing.T, p path, s settings) *cluster {
 	if p.profile == secured {
 		c.ca = testkit.NewCA(t)
 		c.cert, c.key = c.ca.Issue("node")
-		c.accessFile = writeAccessFile(t, p)
+		c.accessPath = filepath.Join(t.TempDir(), "access.toml")
+		c.accessFile = writeAccessFile(t, p, c.accessPath)
 	}
 	c.entry = c.addNode(s, p.executor == local)
 	if p.profile == secured {
@@ -137,7 +138,7 @@ func (c *cluster) endpoint(token string) endpoint {
 
 // writeAccessFile allows the caller every function except "forbidden", one that does not exist,
 // mpreg.describe, and those that replacedRegistration adds.
-func writeAccessFile(t *testing.T, p path) *access.File {
+func writeAccessFile(t *testing.T, p path, name string) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
 	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report"} {
@@ -152,9 +153,8 @@ func writeAccessFile(t *testing.T, p path) *access.File {
 		workerToken: "offer = true",
 		nodeToken:   "node = true",
 	} {
-		text = fmt.Appendf(text, "[[caller]]\nname = %q\ntoken = \"sha256:%x\"\n%s\n", token, sha256.Sum256([]byte(token)), rights)
+		text = fmt.Appendf(text, "[[caller]]\nname = %q\n%s%s\n", token, tokenLine(token), rights)
 	}
-	name := filepath.Join(t.TempDir(), "access.toml")
 	testkit.Must(t, os.WriteFile(name, text, 0o600))
 	file, err := access.Open(name)
 	testkit.Must(t, err)

@@ -116,7 +116,7 @@ func unknownToken(c *cell) {
 // invalid soon afterwards. use reports whether the token was accepted.
 type invalidation func(c *cell, cfg mpreg.Config, use func() bool)
 
-// authenticator replaces that of the access file, which looks for revoked tokens only every 30 s.
+// authenticator replaces that of the access file, which checks the tokens of running calls only every 30 s.
 func authenticator(caller func() (mpreg.Identity, error)) mpreg.ServerOption {
 	return mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Token == callerToken {
@@ -197,8 +197,26 @@ func renewedToken(c *cell) {
 	})
 }
 
-// renewedTokenFile keeps the first token valid, so the client has no reason to present the second on a new connection.
-func renewedTokenFile(c *cell) {
+// A tokenSource makes a Go client at e get its token from somewhere, and returns a function that stores a token there.
+type tokenSource func(c *cell, e *endpoint) (store func(token string))
+
+func tokenFile(c *cell, e *endpoint) func(string) {
+	e.tokenFile = filepath.Join(c.TempDir(), "token")
+	return func(token string) { testkit.Must(c, os.WriteFile(e.tokenFile, []byte(token), 0o600)) }
+}
+
+func tokenFunc(_ *cell, e *endpoint) func(string) {
+	var current atomic.Value
+	e.renewToken = func() string { return current.Load().(string) }
+	return func(token string) { current.Store(token) }
+}
+
+func renewedInGo(source tokenSource) func(*cell) {
+	return func(c *cell) { renewWhileRunning(c, source) }
+}
+
+// renewWhileRunning keeps the first token valid, so the client has no reason to present the second on a new connection.
+func renewWhileRunning(c *cell, source tokenSource) {
 	var checksOfSecond atomic.Int64
 	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
 		switch cr.Token {
@@ -210,13 +228,13 @@ func renewedTokenFile(c *cell) {
 		return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
 	}))
 	e := c.endpoint("")
-	e.tokenFile = filepath.Join(c.TempDir(), "token")
-	testkit.Must(c, os.WriteFile(e.tokenFile, []byte("first"), 0o600))
+	store := source(c, &e)
+	store("first")
 	c.connect(e)
 	p := c.newProbe()
 	_, running := c.startRunning(call("block", p.key), p)
 
-	testkit.Must(c, os.WriteFile(e.tokenFile, []byte("second"), 0o600))
+	store("second")
 	testkit.Eventually(c, "the connection uses the new token", func() bool { return checksOfSecond.Load() > 2 })
 	testkit.Must(c, running.ctx.Err())
 	c.wantUsable()

@@ -150,12 +150,15 @@ var scenarios = []scenario{
 	{"access/chain", deniedInChain, "The commands before a forbidden one in a chain run, and no others."},
 	{"access/authorizer", fileAndEntryAuthorizer, "An access file and an entry authorizer both apply, with strict security."},
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
+	{"access/reload", replacedToken, "A token that a reload has replaced starts no call, while its running calls continue."},
+	{"access/tenant", tenantAtPermittedReplica, "A call goes to a replica that its caller may use, where the function reads a nested claim."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
 	{"credentials/expired", rejectsCalls(expire), "An expired token makes no new calls."},
 	{"credentials/renewed", renewedToken, "A client with a token callback loses no call when its token is replaced."},
-	{"credentials/renewed-file", renewedTokenFile, "A Go client presents a new token from its file while a call runs."},
+	{"credentials/renewed-file", renewedInGo(tokenFile), "A Go client presents a new token from its file while a call runs."},
+	{"credentials/renewed-func", renewedInGo(tokenFunc), "So it does with a token from its function."},
 	{"credentials/outage", authenticatorOutage, "If the authenticator is unavailable, so is the call."},
 	{"credentials/revoked-stream", endsStream(revoke), "A stream ends after its token is revoked."},
 	{"credentials/expired-stream", endsStream(expire), "A stream ends after its token expires."},
@@ -231,7 +234,7 @@ var exclusions = []exclusion{
 	{[]string{"membership/isolated"}, []string{remote}, "The executor is a peer of the coordinator."},
 	{[]string{"membership/outage", "membership/outsider"}, []string{worker, pythonWorker, javascriptWorker}, "The function has no executor."},
 	{
-		[]string{"availability/*", "move/*"},
+		[]string{"availability/*", "move/*", "access/tenant"},
 		[]string{local, worker, pythonWorker, javascriptWorker}, "The scenario is about calls between nodes.",
 	},
 	{
@@ -279,7 +282,7 @@ var exclusions = []exclusion{
 		[]string{"go-json", "go-cbor", "in-process", "client-for", "websocket", "http", "cli"}, "A Go caller chooses the type of a result, and the others read JSON.",
 	},
 	{
-		[]string{"credentials/renewed-file"},
+		[]string{"credentials/renewed-file", "credentials/renewed-func"},
 		[]string{"go-cbor", "client-for", stubsCaller, "websocket", "http", "cli", "python", "python-blocking", "javascript"},
 		"The scenario is about the Go client's connection, whatever its codec.",
 	},
@@ -287,7 +290,7 @@ var exclusions = []exclusion{
 	{[]string{"credentials/outage"}, []string{"websocket"}, "The error is the response to the `auth` message, which this caller ignores."},
 	{
 		[]string{"credentials/renewed"},
-		[]string{"go-json", "go-cbor", "client-for", stubsCaller, "websocket", "http", "cli"}, "Only the SDKs have a token callback.",
+		[]string{"go-json", "go-cbor", "client-for", stubsCaller, "websocket", "http", "cli"}, "Only the SDKs ask for a new token when a call is rejected.",
 	},
 	{
 		[]string{"context/printed"},
@@ -320,7 +323,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"values/*", "oncall/signatures", "oncall/in-caller", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
-			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "routing/moved-stream",
+			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "access/tenant", "routing/moved-stream",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},

@@ -190,3 +190,27 @@ func Example_customAuthorizer() {
 	// query ok
 	// query permission_denied
 }
+
+// oauthToken has the part of an oauth2.Token that the example uses, and is its own source.
+type oauthToken struct{ AccessToken string }
+
+func (t *oauthToken) Token() (*oauthToken, error) { return t, nil }
+
+func Example_tokenFunc() {
+	server, err := mpreg.NewServer(mpreg.Config{}, quiet, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "shop"}, "issued")))
+	check(err)
+	defer runUntilStopped(server)()
+	url := server.URL()
+	source := &oauthToken{"issued"}
+
+	client := mpreg.NewClient(url, mpreg.WithTokenFunc(func(context.Context) (string, error) {
+		token, err := source.Token()
+		if err != nil {
+			return "", err
+		}
+		return token.AccessToken, nil
+	}))
+	defer client.Close()
+	fmt.Println(mpreg.Call[string](context.Background(), client, "echo", "hello"))
+	// Output: hello <nil>
+}

@@ -1,0 +1,59 @@
+package mpreg_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+)
+
+func TestWarningAboutClientToken(t *testing.T) {
+	for name, test := range map[string]struct {
+		token    string
+		option   mpreg.ServerOption
+		warnings int
+	}{
+		"open node":            {testkit.Secret, nil, 1},
+		"token only for nodes": {testkit.Secret, mpreg.WithToken("nodes"), 1},
+		"authenticator":        {testkit.Secret, mpreg.WithAuthenticator(namedByToken), 0},
+		"no variable":          {"", nil, 0},
+	} {
+		t.Setenv("MPREG_TOKEN", test.token)
+		var log testkit.Journal
+		stop := nodetest.Run(t, nodetest.NewServer(t, mpreg.Config{}, test.option, mpreg.WithLogger(log.Logger())))
+		testkit.Must(t, stop())
+		got := strings.Join(log.Final(t), "\n")
+		if strings.Count(got, "MPREG_TOKEN only applies") != test.warnings || strings.Contains(got, testkit.Secret) {
+			t.Errorf("%s: got the log %q, want %d warnings, without the token", name, got, test.warnings)
+		}
+	}
+}
+
+func TestWarningAboutHiddenReadinessProbe(t *testing.T) {
+	for name, test := range map[string]struct {
+		beforeServe, afterServe []string
+		warnings                int
+	}{
+		"catch-all":           {[]string{"/"}, []string{"/other"}, 1},
+		"added while serving": {nil, []string{"GET /{page}"}, 1},
+		"own probe":           {[]string{"/", "GET /readyz"}, nil, 0},
+		"other routes":        {[]string{"GET /{$}", "POST /", "GET /assets/"}, nil, 0},
+	} {
+		var log testkit.Journal
+		s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
+		for _, pattern := range test.beforeServe {
+			s.Handle(pattern, http.NotFoundHandler())
+		}
+		stop := nodetest.Run(t, s)
+		for _, pattern := range test.afterServe {
+			s.HandlePublic(pattern, http.NotFoundHandler())
+		}
+		testkit.Must(t, stop())
+		if got := strings.Join(log.Final(t), "\n"); strings.Count(got, "hides the readiness probe") != test.warnings {
+			t.Errorf("%s: got the log %q, want %d warnings", name, got, test.warnings)
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package conformance_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// editAccessFile replaces the line with the caller's token, and waits for the reload. The cell must own its cluster.
+func (c *cell) editAccessFile(replacement string) {
+	c.Helper()
+	text, err := os.ReadFile(c.accessPath)
+	testkit.Must(c, err)
+	edited := strings.Replace(string(text), tokenLine(callerToken), replacement, 1) +
+		"[[caller]]\nname = 'marker'\ncall = ['echo']\n" + tokenLine("marker") +
+		"[jwt]\nissuer = 'login'\naudience = 'shop'\nkeys = 'keys.json'\n"
+	zeroKey := `{"keys":[{"kty":"oct","k":"` + strings.Repeat("A", 43) + `"}]}`
+	testkit.Must(c, os.WriteFile(filepath.Join(filepath.Dir(c.accessPath), "keys.json"), []byte(zeroKey), 0o600))
+	testkit.Must(c, os.WriteFile(c.accessPath+".new", []byte(edited), 0o600))
+	testkit.Must(c, os.Rename(c.accessPath+".new", c.accessPath))
+	testkit.Eventually(c, "the access file is reloaded", func() bool {
+		allowed, _ := c.accessFile.Check("marker", "echo")
+		return allowed
+	})
+}
+
+func tokenLine(token string) string {
+	return fmt.Sprintf("token = \"sha256:%x\"\n", sha256.Sum256([]byte(token)))
+}
+
+func replacedToken(c *cell) {
+	testkit.Slow(c)
+	c.ownCluster(mpreg.Config{})
+	earlier, later := c.newProbe(), c.newProbe()
+	_, running := c.startRunning(call("block", earlier.key), earlier)
+	c.editAccessFile(tokenLine("replacement"))
+	c.wantError(c.do(call("record", later.key, nil)), mpreg.Unauthenticated, no)
+	c.wantRuns(later, 0)
+	testkit.Must(c, running.ctx.Err())
+}
+
+func tenantAtPermittedReplica(c *cell) {
+	testkit.Slow(c)
+	c.ownCluster(mpreg.Config{})
+	tenant := func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Claims["org.id"] }
+	testkit.Must(c, c.entry.Register("report", func() string { return "forbidden" }, "us"))
+	testkit.Must(c, c.executingNode().Register("report", tenant, "eu"))
+	c.awaitCatalogs()
+	c.editAccessFile("claims = { org.id = '*' }\nat = ['eu']\n")
+	claims := jwt.MapClaims{"iss": "login", "aud": "shop", "exp": 4e9, "org": map[string]string{"id": "acme"}}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(make([]byte, 32))
+	testkit.Must(c, err)
+	c.connect(c.endpoint(token))
+	for range 5 {
+		c.wantResult(c.do(call("report")), "acme")
+	}
+}
