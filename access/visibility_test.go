@@ -141,7 +141,7 @@ func TestHiddenFunctionsOverHTTP(t *testing.T) {
 			body, err := io.ReadAll(response.Body)
 			testkit.Must(t, errors.Join(err, response.Body.Close()))
 			if text := fmt.Sprint(response.Header, string(body)); response.StatusCode != row.status || !strings.Contains(text, row.want) || strings.Contains(text, "secret") {
-				t.Errorf("%s %s: %s %s", path, row.body, response.Status, body)
+				t.Errorf("%s %s: got %s %s, want %d with %q and no hidden function", path, row.body, response.Status, body, row.status, row.want)
 			}
 		}
 	}

@@ -119,20 +119,29 @@ func TestBadURL(t *testing.T) {
 // been tried.
 func TestCallWaitsForNode(t *testing.T) {
 	tried := make(chan struct{}, 100)
+	listening := make(chan struct{})
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		tried <- struct{}{}
+		select {
+		case <-listening:
+		case <-t.Context().Done():
+		}
 		http.Error(w, "no node here", http.StatusNotFound)
 	}))
-	defer other.Close()
+	t.Cleanup(other.Close)
 	port := testkit.FreePort(t)
 	urls := "ws://127.0.0.1:" + port + "," + strings.Replace(other.URL, "http", "ws", 1)
 
-	ended := make(chan outcome, 1)
-	go func() { ended <- execute(t.Context(), "", "call", "--url", urls, "echo", "1") }()
+	// The command's fake time stands still while it waits for the other server, so the node can take any time to start.
+	call := testkit.Later(func() (got outcome, _ error) {
+		synctest.Test(t, func(t *testing.T) { got = execute(t.Context(), "", "call", "--url", urls, "echo", "1") })
+		return got, nil
+	})
 	<-tried
 	_, stop := serve(t, "--port", port, "--log-level", "error")
-	if got := <-ended; got != (outcome{exitOK, "1\n", ""}) {
-		t.Errorf("%+v", got)
+	close(listening)
+	if got, want := (<-call).Value, (outcome{exitOK, "1\n", ""}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 	if status, log := stop(); status != exitOK {
 		t.Errorf("the node ended with status %d:\n%s", status, log)

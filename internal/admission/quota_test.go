@@ -5,9 +5,13 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A client that requests many lists delays another client by only one.
@@ -48,4 +52,34 @@ func TestListingsAlternate(t *testing.T) {
 			t.Errorf("%d and %d slots are still held", s.acquired, c.listings.acquired)
 		}
 	})
+}
+
+func TestFailedListingReleasesClientsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(&nodestate.State{Config: config.Config{MaxInFlightPerLink: 8}})
+		c.listings.limit = 1
+		quota := c.NewQuota()
+		begin := func() (func(), error) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return c.BeginListing(ctx, quota)
+		}
+		endOther, err := c.BeginListing(t.Context(), nil)
+		testkit.Must(t, err)
+		_, err = begin()
+		testkit.WantError(t, "listing behind another", err, rpcerr.DeadlineExceeded, rpcerr.ExecutedNo)
+		endOther()
+		if _, err := begin(); err != nil {
+			t.Errorf("the client's next listing: got %v, want the slot that the failed one has released", err)
+		}
+	})
+}
+
+func TestOnlySmallRequestsCountAsMonitoring(t *testing.T) {
+	status := &wire.Request{Commands: []wire.Command{{Function: "mpreg.status"}}}
+	for size, want := range map[int]bool{maxMonitoringBytes: true, maxMonitoringBytes + 1: false} {
+		if got := IsMonitoring(status, size); got != want {
+			t.Errorf("IsMonitoring with %d bytes = %t, want %t", size, got, want)
+		}
+	}
 }

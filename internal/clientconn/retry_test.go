@@ -49,6 +49,8 @@ func TestClassify(t *testing.T) {
 			{"drain, graph", unavailable(rpcerr.ExecutedNo, "f"), 2, true, retryIfIdempotent},
 			{"overloaded, new link", overloaded("in_flight"), 1, false, retryNever},
 			{"overloaded, leaving", overloaded("in_flight"), 1, true, retryBudgeted},
+			{"overload of a provider", overloaded("in_flight").WithCommand("f"), 1, true, retryNever},
+			{"overloaded after the start", overloaded("in_flight").WithExecuted(rpcerr.ExecutedMaybe), 1, true, retryNever},
 			{"client quota", overloaded("in_flight_per_link"), 1, true, retryNever},
 		} {
 			cl := &clientLink{dialedAt: time.Now(), leaving: make(chan struct{})}
@@ -98,5 +100,13 @@ func TestAttemptsOfGraph(t *testing.T) {
 		if got.Executed != tt.executed || (got.Details[rpcerr.DetailPartial] == true) != tt.partial {
 			t.Errorf("%s: executed = %v with details %v, want %v and partial = %v", tt.name, got.Executed, got.Details, tt.executed, tt.partial)
 		}
+	}
+}
+
+// TestFanOutMayHaveStarted has the error of an older node, which does not report that other shards have run.
+func TestFanOutMayHaveStarted(t *testing.T) {
+	r := &wire.Request{Commands: []wire.Command{{Options: &wire.CommandOptions{FanOut: []string{"shard=*"}}}}}
+	if notStarted(r, unstarted("f")) {
+		t.Error("notStarted = true, want false: a retry could run some shards twice")
 	}
 }

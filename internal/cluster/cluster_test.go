@@ -100,6 +100,9 @@ func TestWatcherForgets(t *testing.T) {
 	if want := []string{"B"}; !slices.Equal(w.order, want) || len(w.events) != 1 {
 		t.Errorf("%q wait, want %q", w.order, want)
 	}
+	if c.table.members["A"] != nil {
+		t.Error("the forgotten node is still in the table, which would grow with every restart")
+	}
 }
 
 // TestSharedAddress checks that an address stays a seed as long as one of two names leads

@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -38,4 +40,21 @@ func TestEachClientGetsItsOwnReferrals(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestGuardedNodeGivesNoReferrals matters because the other nodes might not check the client's calls.
+func TestGuardedNodeGivesNoReferrals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t)
+		c.node.Options.AuthorizeEntry = func(context.Context, *hook.Invocation) error { return nil }
+		c.setNetwork(new(fakeNetwork))
+		c.table.mu.Lock()
+		addMember(c, "a", gossip.Alive)
+		c.referrals.update()
+		c.table.mu.Unlock()
+		testkit.Pass(2 * referralDelay)
+		if got := c.Referrals(); len(got) > 0 {
+			t.Errorf("a node with an authorizer refers its clients to %q, want no referrals", got)
+		}
+	})
 }

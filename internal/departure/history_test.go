@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -48,5 +49,21 @@ func TestOutagesCoverEachFunction(t *testing.T) {
 	}
 	if missing := joiner.MissingShards("sharded", "", nil); len(missing) > 0 {
 		t.Errorf("the history has made %d shards current", len(missing))
+	}
+}
+
+func TestHistoryIsBounded(t *testing.T) {
+	var h history
+	locs := make([]string, 255)
+	for i := range locs {
+		locs[i] = fmt.Sprintf("%03d", i)
+	}
+	const functions = maxHistorySize / 200
+	for i := range functions {
+		h.add(Departure{}, []wire.OfferKey{{Name: strconv.Itoa(i), Locs: locs}}, nil)
+	}
+	if h.size > maxHistorySize || len(h.byFunction) == functions || len(h.byFunction) < functions/2 {
+		t.Errorf("%d of %d functions remain, with size %d; want most but not all, within size %d",
+			len(h.byFunction), functions, h.size, maxHistorySize)
 	}
 }

@@ -106,3 +106,17 @@ func TestWaiterDoesNotInheritTimeout(t *testing.T) {
 		}
 	})
 }
+
+func TestCacheKeepsExpiringEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, 20)
+		readRemote(t, s, 'a')
+		testkit.Pass(LeaseTTL / 2)
+		readRemote(t, s, 'b')
+		testkit.Pass(LeaseTTL)
+		synctest.Wait()
+		if n := len(s.cache.entries); n != 0 {
+			t.Errorf("%d entries remain, want none: the timer must be set again after the first expiry", n)
+		}
+	})
+}

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/nodestate"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -86,4 +88,17 @@ func TestOnNodeLeft(t *testing.T) {
 	if want := []string{"a"}; !slices.Equal(got, want) {
 		t.Errorf("notified of %q, want %q", got, want)
 	}
+}
+
+func TestRelayedUpdateRenewsAndReleases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, 100)
+		renewed := wire.LeaseOf(s.Hold(text(10), LeaseTTL, "coordinator")).Token
+		released := wire.LeaseOf(s.Hold(text(20), 3*LeaseTTL, "coordinator")).Token
+		s.Apply(&wire.LeaseUpdate{Renew: []wire.Token{renewed}, TTL: 3 * LeaseTTL, Release: []wire.Token{released}})
+		testkit.Pass(2 * LeaseTTL)
+		if n, size, _ := s.Stats(); n != 1 || size != 10 {
+			t.Errorf("%d results of %d bytes are held, want only the renewed one of 10", n, size)
+		}
+	})
 }

@@ -120,3 +120,30 @@ func TestBrokenStreamCountsAsExecuted(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyRepeatableCallsAreAbandoned(t *testing.T) {
+	for name, test := range map[string]struct {
+		repeatable bool
+		items      string
+		abandoned  bool
+	}{
+		"repeatable":     {true, "", true},
+		"after an item":  {true, "1", false},
+		"not repeatable": {false, "", false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client, server := connect(t)
+			r := request()
+			r.Stream = true
+			r.Repeatable = test.repeatable
+			call := client.start(t.Context(), r, itemFunc(func(codec.Value) error { return nil }))
+			server.sendItems(<-server.requests, test.items)
+			synctest.Wait()
+			client.peer.AbandonRepeatable(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "silent"))
+			synctest.Wait()
+			if got := len(call) > 0; got != test.abandoned {
+				t.Errorf("%s: abandoned = %t, want %t", name, got, test.abandoned)
+			}
+		})
+	}
+}

@@ -116,7 +116,7 @@ func TestRequestsOfManyCommands(t *testing.T) {
 		list, err := mpreg.Call[[]mpreg.RequestRecord](t.Context(), client, "mpreg.requests")
 		testkit.Must(t, err)
 		if len(list) != 1 || list[0].Count != 72 || len(list[0].Commands) != 50 || list[0].Commands[49].What != mpreg.CommandFailed {
-			t.Errorf("got %+v", list)
+			t.Errorf("got %+v, want one request of 72 commands that lists 50, the last of them failed", list)
 		}
 	})
 }

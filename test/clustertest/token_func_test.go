@@ -89,6 +89,7 @@ func TestHungTokenFuncBlocksNeitherRedialNorClose(t *testing.T) {
 		}))
 		testkit.Must(t, client.Ready(t.Context()))
 		testkit.Pass(40 * time.Second)
+		testkit.Must(t, c.Node(0).Stop())
 		c.Node(0).Restart()
 		if _, err := client.Call(t.Context(), "echo", 1); err != nil {
 			t.Errorf("call after a restart: got %v, want success with the previous token", err)

@@ -105,6 +105,6 @@ func TestPullProvesExecution(t *testing.T) {
 	id, call := callWithInput(c.With(mpreg.Idempotent()), p, slices.Values([]int{1}))
 	p.send(pullFrame(id, 0), rejectionFrame(t, id, "", mpreg.ExecutedNo))
 	if e := nodetest.AsError(t, testkit.Within(t, "the call", call).Err); e.Executed != mpreg.ExecutedYes || e.Details["attempts"] != nil {
-		t.Errorf("got %v, %v", e, e.Details)
+		t.Errorf("got %v, %v; want executed yes, without a retry", e, e.Details)
 	}
 }

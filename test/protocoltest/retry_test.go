@@ -73,7 +73,7 @@ func TestRetries(t *testing.T) {
 					if want == no {
 						e := nodetest.AsError(t, (<-call).Err)
 						if e.Code != mpreg.Unavailable || e.Details["attempts"] != nil {
-							t.Errorf("got %#v", e)
+							t.Errorf("got %#v, want unavailable without a retry", e)
 						}
 						return
 					}
@@ -85,7 +85,7 @@ func TestRetries(t *testing.T) {
 					p.send(errorFrame(t, id, mpreg.Failed, "boom"))
 					e := nodetest.AsError(t, (<-call).Err)
 					if e.Code != mpreg.Failed || e.Details["attempts"] != int64(2) {
-						t.Errorf("got %#v", e)
+						t.Errorf("got %#v, want failed after 2 attempts", e)
 					}
 				})
 			})
@@ -115,7 +115,7 @@ func TestRetriesEnd(t *testing.T) {
 				e := nodetest.AsError(t, (<-call).Err)
 				if e.Code != mpreg.Unavailable || e.Executed != row.executed || e.Details["attempts"] != int64(3) ||
 					e.Message != "not here; 3 attempts on node 0, node 1, node 2" {
-					t.Errorf("got %#v", e)
+					t.Errorf("got %#v, want executed %v, and a message that lists 3 attempts and their nodes", e, row.executed)
 				}
 			})
 		})
@@ -247,4 +247,25 @@ func TestRetriedStream(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStreamIsResentOnlyBeforeItsFirstItem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dialed := clientOfFakeNodes(t, "a", "b")
+		stream := testkit.Later(func() ([]string, error) { return collect(t.Context(), c.With(mpreg.Idempotent()), "f") })
+		a := welcome(t, dialed["a"], "A")
+		a.request(wire.KindCall)
+		a.ws.Close()
+
+		b := welcome(t, dialed["b"], "B")
+		id, _ := b.request(wire.KindCall)
+		b.send(itemFrame(t, id, "first"))
+		synctest.Wait()
+		b.ws.Close()
+		got := <-stream
+		testkit.WantError(t, "stream that is lost after an item, which a retry would repeat", got.Err, mpreg.Unavailable, nil, "attempts", 2)
+		if len(got.Value) != 1 {
+			t.Errorf("got the items %q, want one", got.Value)
+		}
+	})
 }

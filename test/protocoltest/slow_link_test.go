@@ -143,7 +143,7 @@ func TestQueuedJSONResultIsWithdrawn(t *testing.T) {
 				}
 				a := ws.Receive()
 				if a.U != "queued" || a.Error == nil || a.Error.Code != int(test.code) || a.Error.Details["executed"] == "no" {
-					t.Errorf("got %.200s", a.Text)
+					t.Errorf("got %.200s, want %v for the queued request, which may have run", a.Text, test.code)
 				}
 				wantStalled(ws)
 			})

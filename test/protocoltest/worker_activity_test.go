@@ -60,6 +60,6 @@ func TestRejectedCallsDidNotRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	if list := s.Activity(); len(list) != 1 || list[0].Rejected != 1 || list[0].Failed != 0 || len(list[0].Took) != 0 {
-		t.Errorf("got %+v", list)
+		t.Errorf("got %+v, want one rejected call, without a failure or a duration", list)
 	}
 }

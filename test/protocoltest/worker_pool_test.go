@@ -200,7 +200,7 @@ func TestWorkerDeadline(t *testing.T) {
 		result := testkit.Later(func() (mpreg.Value, error) { return c.Call(t.Context(), "f") })
 		j := w.NextCall()
 		if j.TimeoutMS == nil || *j.TimeoutMS != 900 {
-			t.Errorf("got %s", j.Text)
+			t.Errorf("got %s, want a timeout of 900 ms", j.Text)
 		}
 		if e := nodetest.AsError(t, (<-result).Err); e.Code != mpreg.DeadlineExceeded || e.Executed != mpreg.ExecutedMaybe {
 			t.Errorf("got %v, want deadline_exceeded and executed maybe", e)

@@ -148,7 +148,7 @@ func TestWorkerHelloRejected(t *testing.T) {
 			a := w.Rejection()
 			if a.Role != "server-response" || a.U != "h" || a.Error.Code != int(test.code) || !strings.Contains(a.Error.Message, test.says) ||
 				a.Error.Details["executed"] != "no" || a.Error.Details["node"] != s.Name() || a.Error.Details["limit"] != test.limit {
-				t.Errorf("got %s", a.Text)
+				t.Errorf("got %s, want %v with %q and limit %v from this node, not executed", a.Text, test.code, test.says, test.limit)
 			}
 			if diff := cmp.Diff([]string{"mine[a b]"}, offersOf(s)); diff != "" {
 				t.Errorf("offered (-want +got):\n%s", diff)

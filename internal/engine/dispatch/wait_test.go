@@ -47,7 +47,7 @@ func TestWaitForProvider(t *testing.T) {
 					row.event(n, j)
 				}
 				if err := <-ended; (err == nil) != row.resumes || rpcerr.MayHaveRun(err) {
-					t.Errorf("got %v", err)
+					t.Errorf("got %v, want success: %t, and otherwise not executed", err, row.resumes)
 				}
 			})
 		})

@@ -1,0 +1,111 @@
+package protocoltest_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gorilla/websocket"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// serveInMemory runs a node in a synctest bubble, and returns it with a dialer that reaches it.
+func serveInMemory(t *testing.T, cfg mpreg.Config, opts ...mpreg.ServerOption) (*mpreg.Server, websocket.Dialer) {
+	t.Helper()
+	network := testkit.NewNetwork("node")
+	opts = append(opts, mpreg.WithListener(network["node"]), mpreg.WithDialer(network.Dial))
+	return nodetest.Serve(t, cfg, opts...), websocket.Dialer{NetDialContext: network.Dial}
+}
+
+// acceptAs returns an authenticator that accepts every token, and is asked again every second.
+func acceptAs(identity func() (mpreg.Identity, error)) mpreg.ServerOption {
+	return mpreg.WithAuthenticator(func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
+		id, err := identity()
+		id.Recheck = time.Second
+		return id, err
+	})
+}
+
+func anyClient() (mpreg.Identity, error) { return mpreg.Identity{Name: "client"}, nil }
+
+// TestClientNeverSeesNodesToken has a client that announces the feature with which nodes exchange their tokens.
+func TestClientNeverSeesNodesToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "token")
+		testkit.Must(t, os.WriteFile(file, []byte(testkit.Secret), 0o600))
+		s, dialer := serveInMemory(t, mpreg.Config{TokenFile: file}, acceptAs(anyClient))
+		p := dialFrames(t, s.URL(), dialer)
+		if h := p.greet(&wire.Hello{Versions: []int{1}, Auth: "client", Features: []string{wire.FeatureMutual}}); h.Auth != "" {
+			t.Errorf("the node's HELLO has the token %q, want none", h.Auth)
+		}
+		testkit.Must(t, os.WriteFile(file, []byte(testkit.Secret+"-rotated"), 0o600))
+		testkit.Pass(3 * time.Second)
+		p.send(callFrame(t, 1, "echo", 1))
+		for {
+			h, body, err := p.any()
+			testkit.Must(t, err)
+			testkit.NoSecret(t, "a frame to a client", map[string]string{h.Kind.String(): string(body)})
+			if h.Kind == wire.KindResult {
+				return
+			}
+		}
+	})
+}
+
+func TestRevokedClientStartsNoRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		revocation := time.Now().Add(1500 * time.Millisecond)
+		s, dialer := serveInMemory(t, mpreg.Config{}, acceptAs(func() (mpreg.Identity, error) {
+			if time.Now().After(revocation) {
+				return mpreg.Identity{}, errors.New("revoked")
+			}
+			return anyClient()
+		}))
+		s.MustRegister("wait", testkit.Pass)
+		p := dialFrames(t, s.URL(), dialer)
+		p.greet(&wire.Hello{Versions: []int{1}, Auth: "client"})
+		p.send(callFrame(t, 1, "wait", 3*time.Second))
+		p.receive(wire.KindGoaway)
+		p.send(callFrame(t, 2, "echo", 1))
+		p.rejected(2, mpreg.Unavailable, "token expired")
+		p.result(1)
+		p.closed(websocket.CloseGoingAway)
+	})
+}
+
+func TestRecheckWithdrawsWorkersFunctions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		demotion := time.Now().Add(time.Second)
+		s, dialer := serveInMemory(t, mpreg.Config{}, acceptAs(func() (mpreg.Identity, error) {
+			return mpreg.Identity{Worker: time.Now().Before(demotion)}, nil
+		}))
+		dialer.Subprotocols = []string{"mpreg", wire.LoginSubprotocol + "worker"}
+		testkit.DialWorker(t, s.URL(), dialer).Register(`{"fun":"f"}`)
+		testkit.Pass(2 * time.Second)
+		if got := s.Describe("f"); len(got) > 0 {
+			t.Errorf("a worker that has lost its permission still provides %+v, want nothing", got)
+		}
+	})
+}
+
+func TestClosedConnectionFreesSlotForLogins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, dialer := serveInMemory(t, mpreg.Config{MaxLinks: 4}, acceptAs(anyClient)) // one may be unauthenticated
+		for i := range 2 {
+			ws, _, err := dialer.Dial(s.URL(), nil)
+			if err != nil {
+				t.Fatalf("connection %d without a token: got %v, want the slot that the previous one has freed", i, err)
+			}
+			ws.Close()
+			synctest.Wait()
+		}
+	})
+}
