@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestPackageList checks that docs/ARCHITECTURE.md has one line for each package.
@@ -26,8 +29,30 @@ func TestPackageList(t *testing.T) {
 	}
 }
 
+// TestGuideToTests checks that test/README.md describes each suite, and names the tests for each internal package.
+func TestGuideToTests(t *testing.T) {
+	guide := read(t, "test/README.md")
+	for dir, section := range map[string]string{"test": "The suites", "internal": "What to run for a package"} {
+		entries, err := os.ReadDir(filepath.Join(root, dir))
+		testkit.Must(t, err)
+		var want, listed []string
+		for _, entry := range entries {
+			if entry.IsDir() && entry.Name() != "testkit" {
+				want = append(want, entry.Name())
+			}
+		}
+		for _, match := range regexp.MustCompile("`"+dir+"/([a-z]+)`").FindAllStringSubmatch(guide.section(t, section).text, -1) {
+			listed = append(listed, match[1])
+		}
+		slices.Sort(listed)
+		if diff := cmp.Diff(want, listed); diff != "" {
+			t.Errorf("packages of %s in the section %q (-there +listed):\n%s", dir, section, diff)
+		}
+	}
+}
+
 // directories returns the packages below the root, sorted, with a slash at the
-// end. examples and bench count as one package each, and internal, cmd and test are
+// end. examples, bench and test count as one package each, and internal and cmd are
 // not packages.
 func directories(t *testing.T) []string {
 	t.Helper()
@@ -40,7 +65,7 @@ func directories(t *testing.T) []string {
 		switch {
 		case strings.HasPrefix(name, "."), name == "docs", strings.HasSuffix(name, "testdata"):
 			return fs.SkipDir
-		case name == "internal", name == "cmd", name == "test":
+		case name == "internal", name == "cmd":
 			return nil
 		}
 		list = append(list, name+"/")
