@@ -136,3 +136,24 @@ func TestPermissionsSkipNoShard(t *testing.T) {
 		testkit.WantError(t, "fan-out with a forbidden shard", err, mpreg.PermissionDenied, nil)
 	})
 }
+
+// TestOverflowToStandbyIsLikeOtherCallers has a standby that any caller reaches only once both replicas are full.
+func TestOverflowToStandbyIsLikeOtherCallers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, global := startReplicas(t, []string{"", "eu", "us", ""}, mpreg.MaxConcurrent(2))
+		c.Node(3).Server().MustRegister("pay", func() int { return 3 }, "eu", "backup")
+		c.WaitConverged()
+		for i := 0; ; i++ {
+			keyed := european.With(mpreg.Key(fmt.Sprint(i)))
+			if _, err := keyed.Call(t.Context(), "pay"); err == nil {
+				wantOutcomes(t, "calls with a key while us is idle", keyed, "1", "resource_exhausted")
+				break
+			}
+		}
+		var others sync.WaitGroup
+		others.Go(func() { wantOutcomes(t, "another caller", global, "1", "2", "3") })
+		testkit.Pass(100 * time.Millisecond)
+		wantOutcomes(t, "calls while both replicas are full", european, "3")
+		others.Wait()
+	})
+}

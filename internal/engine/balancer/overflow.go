@@ -37,14 +37,14 @@ func (p *Picker) overflow(full cluster.Choice, q *Query, tried []*route.Node) (_
 		if err != nil || !next.Usable() {
 			break
 		}
-		if next.Forbidden { // waiting at a full target is better than a denial
-			continue
-		}
 		if !p.isFull(next, q) {
+			if next.Forbidden { // other callers stop here, so searching on could lead only this caller to a standby
+				break
+			}
 			return next, true
 		}
 		// A tie goes to the later target, because other coordinators fill the earlier targets first.
-		if next.Target.InFlight() <= leastLoaded.Target.InFlight() {
+		if !next.Forbidden && next.Target.InFlight() <= leastLoaded.Target.InFlight() {
 			leastLoaded = next
 		}
 	}
