@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -96,6 +97,24 @@ func TestReloadOfBlankFile(t *testing.T) {
 			c.expect("static", "valid", 0)
 			c.rewrite(deliberate)
 			c.expect("static", "invalid", 0)
+		}
+	})
+}
+
+// TestReloadWaitsForNoKeys moves the keys to a URL that does not respond.
+func TestReloadWaitsForNoKeys(t *testing.T) {
+	testCache(t, func(t *testing.T, c *cacheTest) {
+		client := serveFile(t, c.file).connect(c.token("a")).With(mpreg.Timeout(time.Second))
+		testkit.Must(t, client.Ready(t.Context()))
+		c.override("/moved", hang)
+		c.rewrite(c.accessFile(`keys = "` + c.issuer + `/moved"`))
+		c.intercept(c.policy().jwt.remote().provider)
+		if _, err := client.Call(t.Context(), "echo", 1); err != nil {
+			t.Errorf("call while the keys are fetched: got %v, want success", err)
+		}
+		testkit.Pass(time.Minute)
+		if _, err := client.Call(t.Context(), "echo", 1); err == nil {
+			t.Error("a call succeeded after the recheck, want an error, because the token was never verified again")
 		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -188,21 +189,49 @@ func TestRunningRequestAfterReload(t *testing.T) {
 	}
 }
 
-// TestRunningRequestFollowsRenewedToken renames a group, first in the user's token and then in the file.
+// TestRunningRequestFollowsRenewedToken changes the file before and after a caller, whose graph is waiting, presents a new
+// token. In the end only that token allows the graph's last command.
 func TestRunningRequestFollowsRenewedToken(t *testing.T) {
+	member := func(groups ...string) string { return signedToken(t, jwt.MapClaims{"sub": "ada", "groups": groups}) }
+	admit := func(name, group string) string {
+		return claimsEntry(name, fmt.Sprintf("groups = %q", group), "call = ['*']") + claimsEntry("guests", "sub = '*'", "")
+	}
+	for _, name := range []string{"staff", "renamed"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newGuardedCluster(t, 1, admit("staff", "old"))
+			c.Node(0).Server().MustRegister("wait", func() { testkit.Pass(10 * time.Second) })
+			var token atomic.Value
+			token.Store(member("old"))
+			client := c.Client(mpreg.WithTokenFunc(func(context.Context) (string, error) { return token.Load().(string), nil }))
+			r := mpreg.NewRequest()
+			r.Add("echo", r.Add("wait"))
+			graph := testkit.Later(func() (*mpreg.Response, error) { return client.Do(t.Context(), r) })
+			socket := c.socket(0, member("old"))
+			socket.Send(testkit.Request(`{"name":"a","fun":"wait"},{"name":"b","fun":"echo","args":["a"]}`))
+			synctest.Wait()
+
+			c.reload(admit(name, "old"))
+			token.Store(member("old", "new"))
+			socket.Send(fmt.Sprintf(`{"role":"auth","u":"a","token":%q}`, token.Load()))
+			socket.Receive()
+			testkit.Pass(2 * time.Second)
+			c.reload(admit(name, "new"))
+			if got := socket.Receive(); got.Error != nil {
+				t.Errorf("JSON client of the entry %s: got %s, want success", name, got.Text)
+			}
+			if err := (<-graph).Err; err != nil {
+				t.Errorf("Go client of the entry %s: got %v, want success", name, err)
+			}
+		})
+	}
+}
+
+func TestClientKeepsCallingWithoutPermissionToJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		guests := claimsEntry("guests", "sub = '*'", "")
-		c := newGuardedCluster(t, 1, claimsEntry("staff", "groups = 'old'", "call = ['*']")+guests)
-		c.Node(0).Server().MustRegister("wait", func() { testkit.Pass(2 * time.Second) })
-		socket := c.socket(0, signedToken(t, jwt.MapClaims{"sub": "ada", "groups": []string{"old"}}))
-		socket.Send(testkit.Request(`{"name":"a","fun":"wait"},{"name":"b","fun":"echo","args":["a"]}`))
-		renewed := signedToken(t, jwt.MapClaims{"sub": "ada", "groups": []string{"old", "new"}})
-		socket.Send(fmt.Sprintf(`{"role":"auth","u":"a","token":%q}`, renewed))
-		socket.Receive()
-		c.reload(claimsEntry("staff", "groups = 'new'", "call = ['*']") + guests)
-		if got := socket.Receive(); got.Error != nil {
-			t.Errorf("got %s, want success", got.Text)
-		}
+		c := newGuardedCluster(t, 1, entry("app", "app", "call = ['*']\nnode = true"))
+		socket := c.socket(0, "app")
+		c.reload(entry("app", "app", "call = ['*']"))
+		socket.Alive()
 	})
 }
 
@@ -240,7 +269,8 @@ func TestRotationLosesNoCall(t *testing.T) {
 		}
 		return "[[caller]]\nname = 'nodes'\nnode = true\ncall = ['*']\ntoken = [" + strings.Join(tokens, ",") + "]\n"
 	}
-	for name, gradual := range map[string]bool{"in three steps": true, "at once, as after a leak": false} {
+	for run := range 6 {
+		gradual := run == 0 // the other runs replace the token at once, as after a leak, at various points between two reloads
 		synctest.Test(t, func(t *testing.T) {
 			c := newGuardedCluster(t, 2, "", mpregtest.Latency(5*time.Millisecond))
 			c.Node(1).Server().MustRegister("wait", testkit.Pass)
@@ -251,18 +281,21 @@ func TestRotationLosesNoCall(t *testing.T) {
 			testkit.Must(t, err)
 			client := c.Node(0).Client(token)
 			end := time.Now().Add(70 * time.Second)
+			if !gradual {
+				end = time.Now().Add(10 * time.Second)
+			}
 			var callers sync.WaitGroup
 			for _, duration := range []time.Duration{130 * time.Millisecond, 170 * time.Millisecond, 20 * time.Second} {
 				callers.Go(func() {
 					for time.Now().Before(end) {
 						if _, err := client.Call(t.Context(), "wait", duration); err != nil {
-							t.Errorf("%s: a call of %v: got %v, want success", name, duration, err)
+							t.Errorf("run %d: a call of %v: got %v, want success", run, duration, err)
 							return
 						}
 					}
 				})
 			}
-			testkit.Pass(1500 * time.Millisecond)
+			testkit.Pass(3*time.Second + time.Duration(run)*210*time.Millisecond)
 			if gradual {
 				c.nodeEntry = admit("node", "rotated")
 				c.reload("")

@@ -101,7 +101,7 @@ func (o *CommonOptions) SharesToken(token string) bool {
 func (o *CommonOptions) Token(log *slog.Logger) string {
 	switch {
 	case o.tokens != nil:
-		return o.tokens.Latest(log)[0]
+		return o.tokens.Refresh(log)[0] // a node may ask for a new connection as soon as the old token is removed
 	case o.tokenFunc != nil:
 		return o.tokenFunc.latest()
 	case o.token != nil:

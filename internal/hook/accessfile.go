@@ -67,7 +67,8 @@ type Login interface {
 	Succeed(previous Login)
 }
 
-// A LoginFunc is the authenticator of an access file.
+// A LoginFunc is the authenticator of an access file. If its context is done, it still decides whatever needs no wait,
+// and otherwise returns [ErrCannotVerify].
 type LoginFunc func(context.Context, Credentials) (Identity, Login, error)
 
 // A Permit reserves one call in a rate limit.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -58,7 +59,8 @@ func TestCredentialsAreRecheckedUntilSessionEnds(t *testing.T) {
 			checks.Add(1)
 			return hook.Identity{Recheck: time.Second}, nil
 		}
-		s := &session{manager: m, node: m.node, ctx: t.Context(), principal: &principal{recheckAt: time.Now().Add(time.Second)}}
+		s := &session{manager: m, node: m.node, ctx: t.Context(), peer: rpc.New(nil, "", nil)}
+		s.setPrincipal(&principal{recheckAt: time.Now().Add(time.Second)})
 		s.scheduleExpiry()
 		testkit.Pass(3500 * time.Millisecond)
 		s.stopExpiry()

@@ -106,12 +106,18 @@ func (c *HTTPCaller) Check(ctx context.Context) *rpcerr.Error {
 		rejection := rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "caller's credentials have expired")
 		c.manager.node.ReportRejection(ctx, hook.Event{Peer: p.credentials.RemoteAddr}, "", rejection)
 		return rejection
-	case reached(p.recheckAt), p.outdated():
+	case reached(p.recheckAt):
 		renewed, rejection := c.manager.verify(ctx, p.credentials)
 		if rejection != nil {
 			return rejection
 		}
 		c.principal.Store(renewed)
+	case p.outdated():
+		renewed, err := renewAfterReload(ctx, p, c.manager.renew)
+		if err != nil {
+			return c.manager.rejectCredentials(ctx, p.credentials.RemoteAddr, err)
+		}
+		c.principal.CompareAndSwap(p, renewed)
 	}
 	return nil
 }
@@ -157,8 +163,8 @@ func (c *HTTPCaller) awaitExpiry(ctx context.Context) bool {
 		if c.principal.Load() != p {
 			continue // another request of the caller has renewed the credentials
 		}
-		renewed := c.manager.renew(ctx, p)
-		if renewed == nil {
+		renewed, err := c.manager.renew(ctx, p)
+		if err != nil {
 			return true
 		}
 		c.principal.Store(renewed)

@@ -48,11 +48,19 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 // one that leaves the files unchanged, such as their permissions or another file.
 func (s *Source[T]) Latest(log *slog.Logger) T {
 	v := s.current.Load()
-	if time.Since(v.checkedAt) < checkInterval || !s.checking.CompareAndSwap(false, true) {
+	if time.Since(v.checkedAt) < checkInterval {
 		return v.value
 	}
+	return s.Refresh(log)
+}
+
+// Refresh is like Latest, but checks the files now, unless another goroutine is doing so.
+func (s *Source[T]) Refresh(log *slog.Logger) T {
+	if !s.checking.CompareAndSwap(false, true) {
+		return s.current.Load().value
+	}
 	defer s.checking.Store(false)
-	next := s.check(s.current.Load(), log) // another check may have replaced v meanwhile
+	next := s.check(s.current.Load(), log)
 	s.current.Store(next)
 	return next.value
 }
