@@ -32,14 +32,15 @@ func TestWarningAboutClientToken(t *testing.T) {
 	}
 }
 
-func TestWarningAboutHiddenReadinessProbe(t *testing.T) {
+func TestWarningAboutHiddenProbe(t *testing.T) {
 	for name, test := range map[string]struct {
 		beforeServe, afterServe []string
 		warnings                int
 	}{
 		"catch-all":           {[]string{"/"}, []string{"/other"}, 1},
 		"added while serving": {nil, []string{"GET /{page}"}, 1},
-		"own probe":           {[]string{"/", "GET /readyz"}, nil, 0},
+		"own probes":          {[]string{"/", "GET /readyz", "/healthz"}, nil, 0},
+		"only one own probe":  {[]string{"/", "GET /readyz"}, nil, 1},
 		"other routes":        {[]string{"GET /{$}", "POST /", "GET /assets/"}, nil, 0},
 	} {
 		var log testkit.Journal
@@ -52,7 +53,7 @@ func TestWarningAboutHiddenReadinessProbe(t *testing.T) {
 			s.HandlePublic(pattern, http.NotFoundHandler())
 		}
 		testkit.Must(t, stop())
-		if got := strings.Join(log.Final(t), "\n"); strings.Count(got, "hides the readiness probe") != test.warnings {
+		if got := strings.Join(log.Final(t), "\n"); strings.Count(got, "hides the probe") != test.warnings {
 			t.Errorf("%s: got the log %q, want %d warnings", name, got, test.warnings)
 		}
 	}
