@@ -58,6 +58,9 @@ func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	return nil
 }
 
+// Version implements [hook.AccessRules].
+func (g *guard) Version() any { return g.policy() }
+
 // Stale implements [hook.AccessRules].
 func (g *guard) Stale() bool { return g.file.source.Stale(g.log) }
 

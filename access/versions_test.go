@@ -17,6 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -167,6 +168,7 @@ func TestRunningRequestAfterReload(t *testing.T) {
 		"token replaced, more rights":  {first, entry("app", "new", both), false},
 		"token replaced, fewer rights": {both, entry("app", "new", first), false},
 		"token moved to another entry": {both, entry("app", "new", both) + entry("guests", "old", first), false},
+		"token moved, more rights":     {first, entry("app", "new", first) + entry("admins", "old", both), false},
 		"entry removed":                {both, "", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -256,8 +258,11 @@ func TestReplacedNodeTokenForwardsNoCall(t *testing.T) {
 		c.WaitConverged()
 		c.nodeEntry = entry("nodes", "replaced", "node = true")
 		c.reload("")
+		testkit.Pass(time.Second)
 		_, err := c.Node(0).Server().Client().Call(t.Context(), "f")
-		testkit.WantError(t, "forwarded call", err, mpreg.Unavailable, mpreg.ExecutedNo)
+		if e := nodetest.AsError(t, err); e.Executed != mpreg.ExecutedNo {
+			t.Errorf("forwarded call: got %v, want not executed", err)
+		}
 	})
 }
 

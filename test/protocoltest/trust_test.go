@@ -2,7 +2,10 @@ package protocoltest_test
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
@@ -12,6 +15,7 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -107,5 +111,39 @@ func TestClosedConnectionFreesSlotForLogins(t *testing.T) {
 			ws.Close()
 			synctest.Wait()
 		}
+	})
+}
+
+// TestRevokedNodeStartsNoRequest has a node that ignores the request to reconnect, and keeps its link open with a call.
+func TestRevokedNodeStartsNoRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		name := filepath.Join(t.TempDir(), "access.toml")
+		entry := fmt.Appendf(nil, "[[caller]]\nname = 'nodes'\nnode = true\ntoken = 'sha256:%x'", sha256.Sum256([]byte("leaked")))
+		testkit.Must(t, os.WriteFile(name, entry, 0o600))
+		file, err := access.Open(name)
+		testkit.Must(t, err)
+		s, dialer := serveInMemory(t, mpreg.Config{}, file.Options(testkit.Quiet)...)
+		s.MustRegister("wait", testkit.Pass)
+		hello := nodeHello("A", 1)
+		hello.Auth = "leaked"
+		p := dialFrames(t, s.URL(), dialer)
+		p.join(hello)
+		p.send(callFrame(t, 1, "wait", 3*time.Second))
+		dialer.Subprotocols = []string{wire.Subprotocol}
+		ws, _, err := dialer.Dial(s.URL(), http.Header{"Authorization": {"Bearer leaked"}})
+		testkit.Must(t, err)
+		defer ws.Close()
+
+		testkit.Must(t, os.WriteFile(name, []byte("caller = []"), 0o600))
+		p.receive(wire.KindGoaway)
+		p.alive() // as if this call had crossed the GOAWAY
+		testkit.Pass(time.Second)
+		p.send(callFrame(t, 2, "echo", 1))
+		p.rejected(2, mpreg.Unavailable)
+		p.result(1)
+
+		late := &rawPeer{t: t, ws: ws} // authenticated before the reload
+		late.send(helloFrame(t, nodeHello("B", 1)))
+		late.rejected(0, mpreg.PermissionDenied)
 	})
 }
