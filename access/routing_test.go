@@ -157,3 +157,12 @@ func TestOverflowToStandbyIsLikeOtherCallers(t *testing.T) {
 		others.Wait()
 	})
 }
+
+func TestRoutingAmongPermittedStandbys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"eu backup", "eu", "us backup", "eu backup"}, mpreg.Idempotent())
+		testkit.Must(t, c.Node(0).Server().SetResources("gpu"))
+		time.AfterFunc(500*time.Millisecond, c.Node(1).Kill)
+		wantOutcomes(t, "calls whose only replica crashes", european, "3")
+	})
+}

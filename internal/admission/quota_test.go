@@ -82,4 +82,8 @@ func TestOnlySmallRequestsCountAsMonitoring(t *testing.T) {
 			t.Errorf("IsMonitoring with %d bytes = %t, want %t", size, got, want)
 		}
 	}
+	status.Commands = append(status.Commands, wire.Command{Function: "work"})
+	if IsMonitoring(status, 1) {
+		t.Error("IsMonitoring = true for a request that also has other work, want false")
+	}
 }

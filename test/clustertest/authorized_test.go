@@ -41,7 +41,6 @@ func wantServedUnlessDenied(t *testing.T, loc, got string, err error) {
 
 // TestStaleViewIsAuthorizedAgain changes a registration just before a call, so that the gateway authorizes the old one.
 func TestStaleViewIsAuthorizedAgain(t *testing.T) {
-	testkit.Slow(t)
 	returns := func(loc string) any { return mpreg.Func(func() string { return loc }, mpreg.Idempotent()) }
 	changes := map[string]func(c *mpregtest.Cluster, loc string) error{
 		"replaced": func(c *mpregtest.Cluster, loc string) error {

@@ -26,7 +26,6 @@ func cutBothWays(c *mpregtest.Cluster, a, b int) {
 // TestCutConnectionMovesIdempotentCalls cuts the connection to a provider while more calls are in flight than the retry
 // budget allows. They go to another provider, or to the same one through a relay.
 func TestCutConnectionMovesIdempotentCalls(t *testing.T) {
-	testkit.Slow(t)
 	one := func() int { return 1 }
 	stream := func() iter.Seq2[int, error] { return func(yield func(int, error) bool) { yield(1, nil) } }
 	call := func(ctx context.Context, c *mpreg.Client) error {

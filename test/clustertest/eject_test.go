@@ -12,7 +12,6 @@ import (
 // then one from time to time. When it works again, it gets its share of the
 // calls.
 func TestFailingNodeIsEjected(t *testing.T) {
-	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorkload(t, 4, false)
 		testkit.Pass(10 * time.Second) // the slow start

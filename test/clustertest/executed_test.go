@@ -2,6 +2,7 @@ package clustertest_test
 
 import (
 	"io"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,5 +52,19 @@ func TestFanOutKeepsExecutedOfFailedCall(t *testing.T) {
 		r.Add("f").AtEach("shard=*")
 		_, err := c.Client().Do(t.Context(), r)
 		testkit.WantError(t, "fan-out whose function has failed", err, mpreg.Failed, mpreg.ExecutedYes)
+	})
+}
+
+func TestCallEndsWhenFrozenProviderIsDeclaredDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 3)
+		c.Node(1).Server().MustRegister("wait", testkit.Pass)
+		c.WaitConverged()
+		time.AfterFunc(time.Millisecond, c.Node(1).Freeze)
+		_, err := c.Node(0).Client().Call(t.Context(), "wait", time.Second)
+		matches := testkit.WantError(t, "call on a frozen node", err, mpreg.Unavailable, mpreg.ExecutedMaybe)
+		if matches && !strings.Contains(err.Error(), "declared dead") {
+			t.Errorf("got %v, want the call to end when its node is declared dead, before any keepalive timeout", err)
+		}
 	})
 }

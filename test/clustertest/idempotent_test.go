@@ -77,7 +77,6 @@ func (c *mixed) firstAtIdempotent(t *testing.T, call func() error) {
 // TestSecondRunOnlyWhereIdempotent: a call that may have run runs again only at a node that has
 // said that this does no harm, whatever the node of the first run has said.
 func TestSecondRunOnlyWhereIdempotent(t *testing.T) {
-	testkit.Slow(t)
 	for range 10 { // which of the other two nodes would be next is chance
 		t.Run("the node of a call is lost", func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -160,7 +160,6 @@ func (c *largeCluster) traffic() [][]int64 {
 // made again if its function is idempotent. Otherwise the request fails, and
 // the error says why.
 func TestHolderKilled(t *testing.T) {
-	testkit.Slow(t)
 	for _, idempotent := range []bool{true, false} {
 		t.Run(fmt.Sprint("idempotent=", idempotent), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testHolderKilled(t, idempotent) })
@@ -232,7 +231,6 @@ func (c *largeCluster) holds(t *testing.T, i int) bool {
 // TestLeasesAreRenewed: a request without a deadline keeps the results that it
 // needs for as long as it runs. If its coordinator dies, the leases end too.
 func TestLeasesAreRenewed(t *testing.T) {
-	testkit.Slow(t)
 	for _, end := range []string{"in order", "coordinator killed", "holder drains"} {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { testLeasesOutlast(t, end) })

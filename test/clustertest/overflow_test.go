@@ -54,7 +54,6 @@ func callAtRate(t *testing.T, client *mpreg.Client, perSecond, seconds int) (ser
 
 // TestSteeredCallsOverflow needs more replicas than one call has attempts.
 func TestSteeredCallsOverflow(t *testing.T) {
-	testkit.Slow(t)
 	for name, option := range map[string]mpreg.CallOption{"key": mpreg.Key("hot"), "prefer": mpreg.Prefer("node-3")} {
 		for _, timeout := range []time.Duration{0, 610 * time.Millisecond} {
 			t.Run(fmt.Sprint(name, ", timeout ", timeout), func(t *testing.T) {

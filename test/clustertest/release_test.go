@@ -121,3 +121,26 @@ func TestLimitPerLink(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+func TestLosingHedgeReleasesItsResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 2, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.KeepBytes = 100 }))
+		for i, duration := range []time.Duration{time.Second, 100 * time.Millisecond} {
+			c.Node(i).Server().MustRegister("make", mpreg.Func(func() string {
+				testkit.Pass(duration)
+				return strings.Repeat("x", 1000)
+			}, mpreg.Idempotent()))
+		}
+		c.WaitConverged()
+		r := mpreg.NewRequest()
+		r.Add("echo", r.Add("make"))
+		_, err := c.Node(0).Client(mpreg.Hedge(time.Millisecond)).Do(t.Context(), r)
+		testkit.Must(t, err)
+		testkit.Pass(2 * time.Second)
+		for _, n := range c.Nodes() {
+			if got := n.Server().Status(); got.Leases.Count != 0 || got.InFlight != 0 {
+				t.Errorf("%s holds %d results and %d requests, want none", n.Name(), got.Leases.Count, got.InFlight)
+			}
+		}
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -145,5 +146,36 @@ func TestRevokedNodeStartsNoRequest(t *testing.T) {
 		late := &rawPeer{t: t, ws: ws} // authenticated before the reload
 		late.send(helloFrame(t, nodeHello("B", 1)))
 		late.rejected(0, mpreg.PermissionDenied)
+	})
+}
+
+func TestOneLoginIsVerifiedAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, dialer := serveInMemory(t, mpreg.Config{}, acceptAs(func() (mpreg.Identity, error) {
+			testkit.Pass(time.Millisecond)
+			return anyClient()
+		}))
+		socket := testkit.Dial(t, s.URL(), dialer)
+		socket.Send(`{"role":"auth","u":"1","token":"a"}`)
+		socket.Send(`{"role":"auth","u":"2","token":"b"}`)
+		if got := socket.Receive(); got.U != "2" || got.Error == nil || got.Error.Code != int(mpreg.ResourceExhausted) {
+			t.Errorf("got %s, want resource_exhausted for the second login", got.Text)
+		}
+		socket.Receive()
+	})
+}
+
+func TestWorkersNestedCallInheritsDeadlineAndTrace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const traceID = "0af7651916cd43dd8448eb211c80319c"
+		s, dialer := serveInMemory(t, mpreg.Config{})
+		w := testkit.DialWorker(t, s.URL(), dialer)
+		w.Register(`{"fun":"outer"},{"fun":"inner"}`)
+		testkit.Dial(t, s.URL(), dialer).Send(`{"role":"rpc","u":"1","timeout_ms":1000,` +
+			`"traceparent":"00-` + traceID + `-b7ad6b7169203331-01","cmds":[{"name":"a","fun":"outer"}]}`)
+		w.Send(`{"role":"rpc","u":"2","timeout_ms":5000,"on_behalf_of":"` + w.NextCall().U + `","cmds":[{"name":"a","fun":"inner"}]}`)
+		if got := w.NextCall(); got.TimeoutMS == nil || *got.TimeoutMS != 1000 || !strings.Contains(got.Text, traceID) {
+			t.Errorf("got %s, want the outer call's timeout of 1000 ms and its trace", got.Text)
+		}
 	})
 }

@@ -79,3 +79,14 @@ func TestThrottledTasksWakeInOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestTaskRunsAgainAfterItsWait(t *testing.T) {
+	var w Waits
+	w.Enter()
+	done := make(chan struct{})
+	close(done)
+	w.Wait(t.Context(), Until{Event: done, Sibling: true})
+	if w.running != 1 {
+		t.Errorf("%d tasks count as running, want 1", w.running)
+	}
+}

@@ -27,6 +27,8 @@ func TestOf(t *testing.T) {
 		{rpcerr.New(rpcerr.ResourceExhausted, no, "an interceptor's rate limit"), Failed},
 		{rpcerr.InFlightError("result_bytes", 1, ""), Failed},
 		{rpcerr.InFlightError("in_flight", 1, ""), Overloaded},
+		{rpcerr.InFlightError("in_flight", 1, "of a nested call").WithExecuted(yes), Failed},
+		{rpcerr.New(rpcerr.NotFound, maybe, "withdrawn after an earlier attempt"), Failed},
 		{rpcerr.New(rpcerr.Canceled, maybe, "a hedge that lost"), Interrupted},
 		{rpcerr.New(rpcerr.DeadlineExceeded, yes, "slow"), Interrupted},
 		{rpcerr.New(rpcerr.Unavailable, maybe, "link lost"), Lost},
