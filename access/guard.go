@@ -58,8 +58,8 @@ func (g *guard) Decide(call hook.EntryCall) (finish mpreg.Authorizer) {
 	return nil
 }
 
-// Version implements [hook.AccessRules].
-func (g *guard) Version() any { return g.policy() }
+// Refresh implements [hook.AccessRules].
+func (g *guard) Refresh() any { return g.file.source.Refresh(g.log) }
 
 // Stale implements [hook.AccessRules].
 func (g *guard) Stale() bool { return g.file.source.Stale(g.log) }

@@ -101,7 +101,7 @@ func (o *CommonOptions) SharesToken(token string) bool {
 func (o *CommonOptions) Token(log *slog.Logger) string {
 	switch {
 	case o.tokens != nil:
-		return o.tokens.Refresh(log)[0] // a node may ask for a new connection as soon as the old token is removed
+		return o.tokens.Latest(log)[0]
 	case o.tokenFunc != nil:
 		return o.tokenFunc.latest()
 	case o.token != nil:
@@ -110,13 +110,21 @@ func (o *CommonOptions) Token(log *slog.Logger) string {
 	return ""
 }
 
-// FreshToken is like Token, but first asks the token function, if there is one. It fails only if that function has never
-// produced a token.
+// FreshToken is like Token, but first checks the token file or asks the token function. It fails only if that function has
+// never produced a token.
 func (o *CommonOptions) FreshToken(ctx context.Context, log *slog.Logger) (string, error) {
 	if o.tokenFunc != nil {
 		return o.tokenFunc.refresh(ctx, log)
 	}
+	o.RefreshTokenFile(log) // a node may ask for a new connection as soon as the old token is removed
 	return o.Token(log), nil
+}
+
+// RefreshTokenFile reloads the token file, if there is one and it has changed, however recently.
+func (o *CommonOptions) RefreshTokenFile(log *slog.Logger) {
+	if o.tokens != nil {
+		o.tokens.Refresh(log)
+	}
 }
 
 // StopTokenFunc cancels a running call of the token function, and prevents further calls.
@@ -173,7 +181,8 @@ func (o *ServerOptions) Authenticator(log *slog.Logger) hook.Authenticator {
 		return o.Authenticate
 	}
 	return func(_ context.Context, c hook.Credentials) (hook.Identity, error) {
-		if !MatchToken(c.Token, o.tokens.Latest(log)...) {
+		// The peer may have noticed a rotation a moment before this node, so a rejection needs the very latest file.
+		if !MatchToken(c.Token, o.tokens.Latest(log)...) && !MatchToken(c.Token, o.tokens.Refresh(log)...) {
 			return hook.Identity{}, ErrUnknownToken
 		}
 		return hook.Identity{Node: true, Recheck: TokenRecheck}, nil

@@ -39,8 +39,9 @@ type AccessRules interface {
 	// The permit is nil if the caller has no rate limit.
 	Preauthorize(caller Caller, function string, locs []string) (permit Permit, ok bool)
 
-	// Version returns a comparable value that changes with each reload of the file.
-	Version() any
+	// Refresh reloads the file if it has changed, however recently. It returns a comparable value that differs between
+	// versions.
+	Refresh() (version any)
 
 	// Stale reports whether the current contents of the file are not fully in effect.
 	Stale() bool

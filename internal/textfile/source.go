@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -18,7 +19,7 @@ type Source[T any] struct {
 	names    []string
 	load     func() (T, error)
 	current  atomic.Pointer[snapshot[T]]
-	checking atomic.Bool // set while one goroutine checks the files; others do not wait
+	checking sync.Mutex // held while one goroutine checks the files; only Refresh waits for it
 }
 
 // snapshot is the value and the state of the files at the time of one check.
@@ -48,18 +49,26 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 // one that leaves the files unchanged, such as their permissions or another file.
 func (s *Source[T]) Latest(log *slog.Logger) T {
 	v := s.current.Load()
-	if time.Since(v.checkedAt) < checkInterval {
+	if time.Since(v.checkedAt) < checkInterval || !s.checking.TryLock() {
 		return v.value
 	}
-	return s.Refresh(log)
+	defer s.checking.Unlock()
+	return s.update(log)
 }
 
-// Refresh is like Latest, but checks the files now, unless another goroutine is doing so.
+// Refresh is like Latest, but does not miss a change of the last second. If the files are unchanged, it costs a system call
+// for each.
 func (s *Source[T]) Refresh(log *slog.Logger) T {
-	if !s.checking.CompareAndSwap(false, true) {
-		return s.current.Load().value
+	if slices.EqualFunc(s.stat(), s.current.Load().files, unchanged) {
+		return s.Latest(log)
 	}
-	defer s.checking.Store(false)
+	s.checking.Lock()
+	defer s.checking.Unlock()
+	return s.update(log)
+}
+
+// update checks the files and returns the current value. The caller holds s.checking.
+func (s *Source[T]) update(log *slog.Logger) T {
 	next := s.check(s.current.Load(), log)
 	s.current.Store(next)
 	return next.value

@@ -115,15 +115,22 @@ func TestClosedConnectionFreesSlotForLogins(t *testing.T) {
 	})
 }
 
+// serveWithLeakedToken runs a node whose access file lets the token "leaked" join, until revoke is called.
+func serveWithLeakedToken(t *testing.T, cfg mpreg.Config) (_ *mpreg.Server, _ websocket.Dialer, revoke func()) {
+	t.Helper()
+	name := filepath.Join(t.TempDir(), "access.toml")
+	entry := fmt.Appendf(nil, "[[caller]]\nname = 'nodes'\nnode = true\ntoken = 'sha256:%x'", sha256.Sum256([]byte("leaked")))
+	testkit.Must(t, os.WriteFile(name, entry, 0o600))
+	file, err := access.Open(name)
+	testkit.Must(t, err)
+	s, dialer := serveInMemory(t, cfg, file.Options(testkit.Quiet)...)
+	return s, dialer, func() { testkit.Must(t, os.WriteFile(name, []byte("caller = []"), 0o600)) }
+}
+
 // TestRevokedNodeStartsNoRequest has a node that ignores the request to reconnect, and keeps its link open with a call.
 func TestRevokedNodeStartsNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		name := filepath.Join(t.TempDir(), "access.toml")
-		entry := fmt.Appendf(nil, "[[caller]]\nname = 'nodes'\nnode = true\ntoken = 'sha256:%x'", sha256.Sum256([]byte("leaked")))
-		testkit.Must(t, os.WriteFile(name, entry, 0o600))
-		file, err := access.Open(name)
-		testkit.Must(t, err)
-		s, dialer := serveInMemory(t, mpreg.Config{}, file.Options(testkit.Quiet)...)
+		s, dialer, revoke := serveWithLeakedToken(t, mpreg.Config{})
 		s.MustRegister("wait", testkit.Pass)
 		hello := nodeHello("A", 1)
 		hello.Auth = "leaked"
@@ -135,7 +142,7 @@ func TestRevokedNodeStartsNoRequest(t *testing.T) {
 		testkit.Must(t, err)
 		defer ws.Close()
 
-		testkit.Must(t, os.WriteFile(name, []byte("caller = []"), 0o600))
+		revoke()
 		p.receive(wire.KindGoaway)
 		p.alive() // as if this call had crossed the GOAWAY
 		testkit.Pass(time.Second)
@@ -176,6 +183,40 @@ func TestWorkersNestedCallInheritsDeadlineAndTrace(t *testing.T) {
 		w.Send(`{"role":"rpc","u":"2","timeout_ms":5000,"on_behalf_of":"` + w.NextCall().U + `","cmds":[{"name":"a","fun":"inner"}]}`)
 		if got := w.NextCall(); got.TimeoutMS == nil || *got.TimeoutMS != 1000 || !strings.Contains(got.Text, traceID) {
 			t.Errorf("got %s, want the outer call's timeout of 1000 ms and its trace", got.Text)
+		}
+	})
+}
+
+// TestRevokedNodeLearnsNoToken replaces the hash and the token less than a second after the node has read both files.
+func TestRevokedNodeLearnsNoToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tokenFile := filepath.Join(t.TempDir(), "token")
+		testkit.Must(t, os.WriteFile(tokenFile, []byte("leaked"), 0o600))
+		s, dialer, revoke := serveWithLeakedToken(t, mpreg.Config{TokenFile: tokenFile})
+		hello := nodeHello("A", 1)
+		hello.Auth = "leaked"
+		hello.Features = []string{wire.FeatureMutual}
+		p := dialFrames(t, s.URL(), dialer)
+		p.join(hello, "f")
+		synctest.Wait()
+		testkit.Later(func() (mpreg.Value, error) { return s.Client().Call(t.Context(), "f") }) // must not delay the GOAWAY
+		p.request(wire.KindCall)
+
+		revoke()
+		testkit.Must(t, os.WriteFile(tokenFile, []byte(testkit.Secret), 0o600))
+		hello.Node = "B"
+		late := dialFrames(t, s.URL(), dialer)
+		late.send(helloFrame(t, hello))
+		late.rejected(0, mpreg.PermissionDenied)
+		goaways := 0
+		for h, body, err := p.any(); err == nil; h, body, err = p.any() {
+			testkit.NoSecret(t, "a frame to a revoked node", map[string]string{h.Kind.String(): string(body)})
+			if h.Kind == wire.KindGoaway {
+				goaways++
+			}
+		}
+		if goaways != 1 {
+			t.Errorf("the revoked node got %d GOAWAY frames, want 1", goaways)
 		}
 	})
 }
