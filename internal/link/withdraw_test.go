@@ -129,7 +129,7 @@ func TestStreamQueuesLittle(t *testing.T) {
 		l.Discard(o.Stream)
 		sendText(t.Context(), l, "last", 0, o)
 		if got := rest(); !slices.Equal(got, []string{"last"}) {
-			t.Errorf("the peer got %q", got)
+			t.Errorf("after Discard the peer got %q, want the stream's last message", got)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func WantError(t testing.TB, what string, err error, code, executed fmt.Stringer
 		matches = matches && fmt.Sprint(value) == fmt.Sprint(pair[1])
 	}
 	if !matches {
-		t.Errorf("%s: got %q with details %v, want %s", what, err, got.details, want)
+		t.Errorf("%s: got %q, executed %v, details %v; want %s", what, err, got.executed, got.details, want)
 	}
 	return matches
 }

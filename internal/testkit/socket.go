@@ -53,7 +53,9 @@ type Answer struct {
 func ReadAnswer(t testing.TB, text string) Answer {
 	t.Helper()
 	a := Answer{Text: text}
-	Must(t, json.Unmarshal([]byte(text), &a))
+	if err := json.Unmarshal([]byte(text), &a); err != nil {
+		t.Fatalf("got %.500s, want an error or the results of a request: %v", text, err)
+	}
 	return a
 }
 

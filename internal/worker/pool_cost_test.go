@@ -55,7 +55,7 @@ func TestEmptiedPoolHoldsNothing(t *testing.T) {
 	for _, w := range pool.workers {
 		pool.Unregister(w, []wire.WorkerOffer{{Function: "get"}})
 		if w.schemaBytes != 0 || len(w.groupsByName) > 0 {
-			t.Errorf("worker %d has %d bytes of schemas and %d names", w.number, w.schemaBytes, len(w.groupsByName))
+			t.Errorf("worker %d has %d bytes of schemas and %d names, want none after it has withdrawn all", w.number, w.schemaBytes, len(w.groupsByName))
 		}
 	}
 	if pool.offerBytes != 0 || pool.signatures.bytes != 0 || len(pool.signatures.bySize) > 0 {

@@ -264,7 +264,7 @@ func TestTransitCountsAgainstTimeout(t *testing.T) {
 		_, expired, err := ws.ReadMessage()
 		testkit.Must(t, err)
 		if !strings.Contains(string(expired), `"code":1007`) || !strings.Contains(string(expired), `"executed":"no"`) {
-			t.Errorf("a request that has expired on its way got %s", expired)
+			t.Errorf("a request that has expired on its way got %s, want deadline_exceeded", expired)
 		}
 	})
 }

@@ -260,6 +260,10 @@ func TestStreamIsResentOnlyBeforeItsFirstItem(t *testing.T) {
 		b := welcome(t, dialed["b"], "B")
 		id, _ := b.request(wire.KindCall)
 		b.send(itemFrame(t, id, "first"))
+		b.send(written(t, func(f *wire.Frame) error { // a stopping node makes even a call that has run eligible for a retry
+			f.Goaway(&wire.Goaway{Reason: wire.GoawayDraining})
+			return nil
+		}))
 		synctest.Wait()
 		b.ws.Close()
 		got := <-stream

@@ -61,13 +61,13 @@ func TestReplacementIsAuthorizedAgain(t *testing.T) {
 					t.Errorf("authorized %q, want %q", *asked, row.asked)
 				}
 				if row.code != 0 {
-					testkit.WantError(t, "call", got.Err, row.code, row.executed)
+					testkit.WantError(t, "call that must not be retried", got.Err, row.code, row.executed)
 					wantRequests(t, remote, 1)
 					return
 				}
 				wantValue(t, got, "1", "remote")
 				if retry := wantRequests(t, remote, 2)[1]; retry.MayHaveRun != (row.executed == rpcerr.ExecutedMaybe) {
-					t.Errorf("the retry says that the call may have run: %v", retry.MayHaveRun)
+					t.Errorf("the retry has MayHaveRun = %t, want %t", retry.MayHaveRun, !retry.MayHaveRun)
 				}
 			})
 		})
