@@ -2,6 +2,7 @@ package access_test
 
 import (
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -77,7 +78,7 @@ func (c *guardedCluster) socket(node int, token string) *testkit.Socket {
 
 // clientFor returns the client that node 0 gives the handler of an HTTP request with a token.
 func (c *guardedCluster) clientFor(token string) (*mpreg.Client, error) {
-	r := httptest.NewRequest("POST", "/", nil)
+	r := httptest.NewRequest(http.MethodPost, "/", nil)
 	r.Header.Set("Authorization", "Bearer "+token)
 	return c.Node(0).Server().ClientFor(r)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -18,13 +19,14 @@ import (
 //	testkit.WantError(t, "second call", err, mpreg.ResourceExhausted, mpreg.ExecutedNo, "limit", "in_flight")
 func WantError(t testing.TB, what string, err error, code, executed fmt.Stringer, details ...any) bool {
 	t.Helper()
-	want := code.String()
+	parts := []string{code.String()}
 	if executed != nil {
-		want += ", executed " + executed.String()
+		parts = append(parts, "executed "+executed.String())
 	}
 	for pair := range slices.Chunk(details, 2) {
-		want += fmt.Sprintf(", %v=%v", pair...)
+		parts = append(parts, fmt.Sprintf("%v=%v", pair...))
 	}
+	want := strings.Join(parts, ", ")
 	if v := reflect.ValueOf(err); err == nil || (v.Kind() == reflect.Pointer && v.IsNil()) {
 		t.Errorf("%s: got no error, want %s", what, want)
 		return false

@@ -28,7 +28,7 @@ func TestSecFetchSite(t *testing.T) {
 		"rebinding through a proxy":  {open, "127.0.0.1", "http://other.example", "same-origin", false},
 		"rebinding without referrer": {open, "other.example", "null", "same-origin", false},
 	} {
-		r := httptest.NewRequest("GET", "http://"+test.host+"/", nil)
+		r := httptest.NewRequest(http.MethodGet, "http://"+test.host+"/", nil)
 		r.Header.Set("Authorization", "Bearer ann")
 		r.Header.Set("Origin", test.origin)
 		r.Header.Set("Sec-Fetch-Site", test.site)
