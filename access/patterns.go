@@ -17,6 +17,9 @@ type patterns struct {
 	probes    []probe           // the distinct positions and lengths of those literals
 }
 
+// maxScannedPatterns is the length up to which trying each pattern of a list is cheaper than using its index.
+const maxScannedPatterns = 3
+
 // A literal is a part of a pattern between its wildcards. Every text that the pattern matches has it at that position.
 type literal struct {
 	position position
@@ -85,6 +88,14 @@ func (l literal) probe() probe {
 
 // first returns the first pattern that matches text, or "".
 func (p *patterns) first(text string) string {
+	if len(p.list) <= maxScannedPatterns {
+		for _, pattern := range p.list {
+			if matches(pattern, text) {
+				return pattern
+			}
+		}
+		return ""
+	}
 	found := len(p.list)
 	try := func(l literal) {
 		for _, i := range p.byLiteral[l] {

@@ -56,6 +56,9 @@ func (s *Source[T]) Latest(log *slog.Logger) T {
 	return s.update(log)
 }
 
+// Loaded returns the value of the last check, without reading the clock.
+func (s *Source[T]) Loaded() T { return s.current.Load().value }
+
 // Refresh is like Latest, but does not miss a change of the last second. If the files are unchanged, it costs a system call
 // for each.
 func (s *Source[T]) Refresh(log *slog.Logger) T {
