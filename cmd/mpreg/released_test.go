@@ -27,7 +27,7 @@ func TestReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	released := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if len(released) < 504 {
+	if len(released) < 505 {
 		t.Errorf("testdata/released.txt has lost lines: there are %d", len(released))
 	}
 	for _, fact := range released {

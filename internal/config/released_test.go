@@ -55,6 +55,7 @@ var released = []struct {
 	{"MPREG_LAME_DUCK", "LameDuck", time.Duration(0), "5s", 5 * time.Second},
 	{"MPREG_STUCK_WORKER_TIMEOUT", "StuckWorkerTimeout", time.Duration(0), "3m", 3 * time.Minute},
 	{"MPREG_PREFER", "Prefer", []string(nil), "zone-a,rack 1", []string{"zone-a", "rack 1"}},
+	{"MPREG_STRICT_SECURITY", "StrictSecurity", false, "true", true},
 }
 
 // TestReleasedEnvironment: a node that is configured for a released version starts

@@ -49,7 +49,7 @@ func TestRequestFiles(t *testing.T) {
 			results["fanout.json"] = `{"sums":[11,12],"required":[3,3]}`
 		}
 		if old.includes(t, sixthRelease) {
-			results["ordered.json"] = `{"sums":[11,12]}`
+			results["ordered.json"] = `{"first":3,"sums":[11,12]}`
 		}
 		for _, entry := range []*node{nodes["old-1"], nodes["new-1"]} {
 			if !old.early { // require_shards does not wait for a route
