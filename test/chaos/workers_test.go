@@ -12,7 +12,6 @@ import (
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 const (
@@ -106,9 +105,10 @@ func (ws *workers) kill(node, which int) bool {
 // await starts the workers that are down, and waits until all offer their functions.
 func (ws *workers) await(t *testing.T) {
 	start := time.Now()
+	poll := time.Tick(10 * time.Millisecond)
 	for _, node := range slices.Sorted(maps.Keys(ws.byNode)) {
 		for i, w := range ws.byNode[node] {
-			for ws.start(node, i); !w.offering.Load(); testkit.Pass(10 * time.Millisecond) {
+			for ws.start(node, i); !w.offering.Load(); <-poll {
 				if time.Since(start) > patience {
 					t.Fatalf("worker %d of %s cannot offer its functions", i, nodeName(node))
 				}

@@ -53,7 +53,10 @@ func tenantAtPermittedReplica(c *cell) {
 	tenant := func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Claims["org.id"] }
 	testkit.Must(c, c.entry.Register("report", func() string { return "forbidden" }, "us"))
 	testkit.Must(c, c.executingNode().Register("report", tenant, "eu"))
-	c.awaitCatalogs()
+	testkit.Eventually(c, "the entry node knows both replicas", func() bool {
+		providers, err := mpreg.Call[[]mpreg.Provider](c.ctx, c.entry.Client(), "mpreg.providers", "report")
+		return err == nil && len(providers) == 2
+	})
 	c.editAccessFile("claims = { org.id = '*' }\nat = ['eu']\n")
 	claims := jwt.MapClaims{"iss": "login", "aud": "shop", "exp": 4e9, "org": map[string]string{"id": "acme"}}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(make([]byte, 32))

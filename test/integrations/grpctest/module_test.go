@@ -20,7 +20,7 @@ const (
 	grpcModule    = "google.golang.org/grpc"
 
 	// oldestGRPC is the version that importers of mpreggrpc may stay on.
-	oldestGRPC = "v1.78.0"
+	oldestGRPC = "v1.86.0"
 )
 
 func TestMainModuleNeedsNoGRPC(t *testing.T) {
