@@ -80,7 +80,11 @@ func streamError(c *cell) {
 }
 
 func streamBackpressure(c *cell) {
-	const maxAhead = 4 << 20 / itemBytes // windows, pipes and socket buffers together hold far less
+	maxAhead := int64(4 << 20 / itemBytes) // windows, pipes and socket buffers together hold far less
+	if c.path.caller.name == stubsCaller && c.executor == remote {
+		// A stub reads ahead into its own buffers, which can make the windows of both hops grow to 2 MiB.
+		maxAhead += 512 << 10 / itemBytes
+	}
 	p, reader := c.newProbe(), c.newProbe()
 	r := call("flood", p.key)
 	r.onItem = func(json.RawMessage) { <-reader.released.Done() }
