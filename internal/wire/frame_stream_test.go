@@ -76,7 +76,7 @@ func TestCreditIsBounded(t *testing.T) {
 	h, body = split(t, frameBytes(&f))
 	asked, err := wire.DecodeFrameRequest(h, body, nil)
 	if err != nil || asked.Window != wire.MaxWindow || asked.WindowBytes != wire.MaxWindowBytes {
-		t.Errorf("got %+v, %v; want Window %v and WindowBytes %v", asked, err, wire.MaxWindow, wire.MaxWindowBytes)
+		t.Errorf("got %+v, %v; want Window %v and WindowBytes %v", asked, err, wire.MaxWindow, int64(wire.MaxWindowBytes))
 	}
 }
 
