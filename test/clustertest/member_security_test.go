@@ -162,13 +162,11 @@ var setups = []setup{
 // TestOutsiders replaces node 2 with a node that has no right to join. That one lists no peers and has the name of its
 // predecessor, so only its credentials tell it from a successor. In the control it has a member's.
 func TestOutsiders(t *testing.T) {
+	testkit.Slow(t)
 	for _, setup := range setups {
 		for _, address := range []string{"seed", "former"} {
 			for _, h := range append([]holder{member}, setup.outsiders...) {
 				inBubble(t, fmt.Sprintf("%s/%s address/%q", setup.name, address, h), func(t *testing.T) {
-					if address != "seed" || h == member {
-						testkit.Slow(t)
-					}
 					testOutsider(t, setup, address == "seed", h)
 				})
 			}
