@@ -39,7 +39,7 @@ func Propagate(e *rpcerr.Error, err error) *rpcerr.Error {
 		if out.Message == e.Message && needsCallName(e) {
 			out.Message = withCallName(e)
 		}
-		out.Details = e.CauseDetails()
+		out.Details = e.WithoutRepeats().CauseDetails() // Carrying lists them again
 	}
 	if call := deepCall(err); call != nil {
 		out.Cause = &maskedError{err: err, deep: true} // Carrying describes what it hides

@@ -21,6 +21,11 @@ type stockError struct {
 
 func (e *stockError) Error() string { return "out of " + e.SKU }
 
+func (e *stockError) Is(target error) bool {
+	other, ok := target.(*stockError)
+	return ok && other.SKU == e.SKU
+}
+
 var errMiss = mpreg.Errorf(2103, "cache miss") // needs no registration
 
 func registerErrors() {
@@ -39,9 +44,13 @@ var registeredFailures = map[string]struct {
 	"coded":    {errMiss, errMiss.Code, details{"data": nil, "wraps": nil}, []string{"miss"}},
 	"type":     {&stockError{"tea"}, outOfStock, details{"data": details{"sku": "tea"}, "wraps": nil}, []string{"out of tea"}},
 	"joined": {
-		mpreg.Errorf(mpreg.NotFound, "%w", errors.Join(&stockError{"tea"}, sql.ErrNoRows)), mpreg.NotFound,
-		details{"data": nil, "wraps": []details{{"code": noRows}, {"code": outOfStock, "data": details{"sku": "tea"}}}},
-		[]string{"no rows", "out of tea"},
+		mpreg.Errorf(mpreg.NotFound, "%w", errors.Join(&stockError{"tea"}, sql.ErrNoRows, &stockError{"milk"})), mpreg.NotFound,
+		details{
+			"data":       nil,
+			"wraps":      []details{{"code": noRows}, {"code": outOfStock, "data": details{"sku": "tea"}}},
+			"wraps_more": []details{{"code": outOfStock, "data": details{"sku": "milk"}}},
+		},
+		[]string{"no rows", "out of tea", "out of milk"},
 	},
 }
 
@@ -70,6 +79,9 @@ func matches(err error) (found []string) {
 	}
 	if e, ok := errors.AsType[*stockError](err); ok {
 		found = append(found, e.Error())
+	}
+	if errors.Is(err, &stockError{"milk"}) {
+		found = append(found, "out of milk")
 	}
 	return found
 }

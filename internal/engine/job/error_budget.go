@@ -14,7 +14,12 @@ import (
 //
 // Errors are reported in full until their total exceeds [Env.ReportLimit]. The budget is then spent: Abridge shortens
 // further errors, and Fit drops their text altogether. The zero value is ready for concurrent use.
-type ErrorBudget struct{ used atomic.Int64 }
+type ErrorBudget struct {
+	used atomic.Int64
+
+	// repeats counts the bytes of [rpcerr.DetailRepeats]. They have a separate limit, so that they displace no other error.
+	repeats atomic.Int64
+}
 
 const (
 	// errorOverhead approximates the size in bytes of an error without its message and details.
@@ -48,6 +53,18 @@ func (b *ErrorBudget) Fit(env *Env, err *rpcerr.Error) *rpcerr.Error {
 // Abridge returns err, and charges it to the budget. It returns a short form instead if the budget is spent, or if err
 // would take more than half of a message and so could crowd out the results.
 func (b *ErrorBudget) Abridge(env *Env, err *rpcerr.Error) *rpcerr.Error {
+	repeatsLimit := env.Node.Config.MaxMessageBytes / 32
+	first := err.WithoutRepeats()
+	reported := b.charge(env, first)
+	lacksOnlyRepeats := reported == first && first != err
+	if lacksOnlyRepeats && b.repeats.Add(sizeOf(err)-sizeOf(first)) <= repeatsLimit {
+		return err
+	}
+	return reported
+}
+
+// charge is Abridge for an error without repeats.
+func (b *ErrorBudget) charge(env *Env, err *rpcerr.Error) *rpcerr.Error {
 	if b.spent(env) {
 		return abridged(err)
 	}
