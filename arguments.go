@@ -8,11 +8,13 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/put"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -26,18 +28,18 @@ func (e *argumentEncoder) encodeCommand(out *wire.Command, c *Command) error {
 	if len(args) > 0 {
 		out.Args, e.values = e.values[:len(args):len(args)], e.values[len(args):]
 	}
-	for i, arg := range args {
-		var err error
-		if out.Args[i], err = e.encode(argumentPointer(i), arg); err != nil {
-			return argumentError(fmt.Sprintf("args[%d]", i), explainArgument(arg, err))
-		}
-	}
 	if kwargs != nil {
 		out.Kwargs = make(map[string]Value, len(kwargs))
 	}
+	for i, arg := range args {
+		var err error
+		if out.Args[i], err = e.encode(out, argumentPointer(i), arg); err != nil {
+			return argumentError(fmt.Sprintf("args[%d]", i), explainArgument(arg, err))
+		}
+	}
 	for key, arg := range kwargs {
 		var err error
-		if out.Kwargs[key], err = e.encode(plan.FormatPointer("kwargs", key), arg); err != nil {
+		if out.Kwargs[key], err = e.encode(out, plan.FormatPointer("kwargs", key), arg); err != nil {
 			return argumentError(fmt.Sprintf("keyword %q", key), explainArgument(arg, err))
 		}
 	}
@@ -178,9 +180,9 @@ func newArgumentEncoder(r *Request, c codec.Codec, buffer *graphBuffer) argument
 	}
 }
 
-// encode encodes the argument at the JSON pointer place. With a custom codec, an argument
+// encode encodes the argument of out at the JSON pointer place. With a custom codec, an argument
 // that contains references is encoded as CBOR so that they can be located.
-func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
+func (e *argumentEncoder) encode(out *wire.Command, place string, arg any) (Value, error) {
 	if err := rejectOption(arg); err != nil {
 		return Value{}, err
 	}
@@ -204,21 +206,46 @@ func (e *argumentEncoder) encode(place string, arg any) (Value, error) {
 		}
 	}
 	if wire.IsBuiltin(e.codec) {
-		before := placeholderCount.Load()
-		v, err := e.encodeInBuffer(arg)
-		if err != nil || placeholderCount.Load() == before || !hasPlaceholder(v) {
-			return v, err
-		}
-		return e.references(place, v)
+		return e.encodeBuiltin(out, place, arg)
 	}
 	if !(&referenceSearch{}).in(reflect.ValueOf(arg)) {
-		return gofunc.EncodePart(e.codec, arg)
+		return outgoing.Encode(e.codec, arg, outgoing.Literal)
 	}
-	v, err := gofunc.EncodePart(codec.CBOR{}, arg)
+	v, err := outgoing.Encode(codec.CBOR{}, arg, outgoing.Template)
 	if err != nil {
 		return Value{}, fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
 	}
 	return e.references(place, v)
+}
+
+// encodeBuiltin is encode for a built-in codec.
+func (e *argumentEncoder) encodeBuiltin(out *wire.Command, place string, arg any) (Value, error) {
+	before := placeholderCount.Load()
+	v, err := e.encodeInBuffer(arg)
+	if err != nil {
+		return Value{}, err
+	}
+	// Only the encoding shows whether arg holds references, and the types of their results are unknown.
+	holdsReferences := placeholderCount.Load() != before && hasPlaceholder(v)
+	switched := v.Codec() != e.codec
+	if switched && (holdsReferences || !e.putsFitJSON(out, place, arg)) {
+		v, err = outgoing.Encode(e.codec, arg, outgoing.Template)
+	}
+	if err != nil || !holdsReferences {
+		return v, err
+	}
+	return e.references(place, v)
+}
+
+// putsFitJSON reports whether JSON can carry all that [Command.Put] inserts into arg, the argument of out at place.
+func (e *argumentEncoder) putsFitJSON(out *wire.Command, place string, arg any) bool {
+	for _, p := range e.command.puts {
+		within, ok := strings.CutPrefix(put.Pointer(out, p.place), place+"/")
+		if ok && !put.FitsJSON(arg, "/"+within) {
+			return false
+		}
+	}
+	return true
 }
 
 // owns reports whether c belongs to the request.
@@ -230,7 +257,7 @@ func (e *argumentEncoder) encodeInBuffer(arg any) (Value, error) {
 	if cap(e.buf) < minFree {
 		e.buf = make([]byte, 0, argumentBufferSize)
 	}
-	buf, v, err := gofunc.AppendPart(e.buf, e.codec, arg)
+	buf, v, err := outgoing.Append(e.buf, e.codec, arg, outgoing.Literal)
 	e.buf = buf[len(buf):]
 	return v, err
 }
@@ -267,7 +294,7 @@ func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
 	if err := rejectOption(f.value); err != nil {
 		return unencodable("the fallback", err)
 	}
-	v, err := gofunc.EncodePart(e.codec, f.value)
+	v, err := outgoing.Encode(e.codec, f.value, outgoing.Literal)
 	if err == nil && hasPlaceholder(v) {
 		err = errors.New("a fallback cannot refer to a command's result")
 	}
@@ -380,7 +407,7 @@ func (inv *invocation) encodeValue(c codec.Codec, arg any) (v Value, err error) 
 	if err := rejectOption(arg); err != nil {
 		return Value{}, err
 	}
-	inv.encoded, v, err = gofunc.AppendArgument(inv.encoded, c, arg)
+	inv.encoded, v, err = outgoing.Append(inv.encoded, c, arg, outgoing.Final)
 	return v, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -79,6 +80,6 @@ func (m *arrayMeter) release() {
 // expandsArrays reports whether decoding into t may turn an array into untyped lists or into JSON.
 func expandsArrays(t reflect.Type) bool {
 	return containsType(t, func(t reflect.Type) bool {
-		return t.Kind() == reflect.Interface || decodesItself(t)
+		return t.Kind() == reflect.Interface || traits.DecodesItself(t)
 	}, valueType, reflect.TypeFor[time.Time]())
 }

@@ -57,7 +57,7 @@ func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.
 	if f.resultSize != nil && reflect.TypeOf(result) == f.result {
 		caller.Returned(f.resultSize(reflect.ValueOf(result)))
 	}
-	return f.encodeResult(result, caller)
+	return encodeResult(result, caller)
 }
 
 // callDynamic runs the function for a caller that takes only its result. The error is a *[Failure].

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/traits"
 )
 
 // Fingerprint returns a hash of the structure of the function's parameters, which is never 0.
@@ -42,7 +43,7 @@ func (w *typeWriter) write(t reflect.Type) {
 	if t == rawMessageType {
 		name = "RawMessage"
 	}
-	w.printf("%s %s %t(", t.Kind(), name, decodesItself(t))
+	w.printf("%s %s %t(", t.Kind(), name, traits.DecodesItself(t))
 	if s := messageSchema(t, toDecode); s != nil { // a message may hide its fields
 		w.printf("%s);", encodeSchema(withoutWireKeywords(s)))
 		return

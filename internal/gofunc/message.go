@@ -11,11 +11,6 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// hasOwnForm reports whether the codecs encode t as something other than its exported fields.
-func hasOwnForm(t reflect.Type) bool {
-	return codec.HasOwnForm(t) && protohook.KindOf(t) != protohook.Partial
-}
-
 // checkMessage returns an error if t is a protobuf message that JSON and CBOR cannot carry in this program.
 func checkMessage(t reflect.Type, d direction) error {
 	switch kind := protohook.KindOf(t); {

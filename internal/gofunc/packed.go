@@ -6,8 +6,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext/packed"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/typemap"
-	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // A Packable is a type with the slices for which [wire.Packed] is faster than JSON. Its methods accept nil, which stands for any
@@ -53,25 +53,9 @@ func (p *Packable) Record(v codec.Value) {
 }
 
 func isPackedSlice(t reflect.Type) bool {
-	if t.Kind() != reflect.Slice || marshalsItself(t, toEncode) {
+	if t.Kind() != reflect.Slice || traits.EncodesItself(t) {
 		return false
 	}
 	element := t.Elem().Kind()
 	return element == reflect.Uint8 || element == reflect.Float32 || element == reflect.Float64
-}
-
-// matchesText reports whether v is JSON, and matches in any part that is outside its blocks.
-func matchesText(v codec.Value, match func(text []byte) bool) bool {
-	if _, isJSON := v.Codec().(codec.JSON); isJSON {
-		return match(v.Bytes())
-	}
-	if !wire.IsPacked(v) {
-		return false
-	}
-	for text := range packed.Parts(v.Bytes()) {
-		if match(text) {
-			return true
-		}
-	}
-	return false
 }

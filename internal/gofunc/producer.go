@@ -9,8 +9,10 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
@@ -22,7 +24,7 @@ func IsIterator(arg any) bool {
 		return false
 	}
 	_, ok := streamItem(t)
-	return ok || t.CanSeq() && !marshalsItself(t, toEncode)
+	return ok || t.CanSeq() && !traits.EncodesItself(t)
 }
 
 // A Producer is the [wire.Source] of a caller's iterator. The iterator is application code that may block,
@@ -205,7 +207,7 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	buf, v, err := AppendArgument(p.buf[:0], c, item)
+	buf, v, err := outgoing.Append(p.buf[:0], c, item, outgoing.Final)
 	returned = true
 	p.keep(buf)
 	if _, encoded := item.(codec.Value); encoded && !p.reuse { // the iterator may reuse its bytes

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -148,7 +148,7 @@ func queryValue(text string, wantsString bool) (v codec.Value, err error) {
 		err = codec.JSON{}.Decode(data, &v)
 		return v, err
 	}
-	_, v, err = gofunc.AppendArgument(nil, codec.JSON{}, text)
+	v, err = outgoing.Encode(codec.JSON{}, text, outgoing.Final)
 	return v, err
 }
 

@@ -5,13 +5,15 @@ package put
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/gofunc"
+	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/plan"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -25,6 +27,27 @@ func Pointer(cmd *wire.Command, place string) string {
 		return plan.FormatPointer("kwargs", place)
 	}
 	return plan.FormatPointer("args", strconv.Itoa(len(cmd.Args)-1), place)
+}
+
+// FitsJSON reports whether a result that is put at a JSON pointer within the argument x arrives unchanged if x is sent
+// in JSON instead of CBOR. It judges the result by the type of the field or element that it replaces.
+func FitsJSON(x any, pointer string) bool {
+	path, err := plan.ParsePointer(pointer)
+	if err != nil {
+		return false
+	}
+	v := reflect.ValueOf(x)
+	for i, key := range path {
+		v = indirect(v)
+		if !v.IsValid() || traits.Of(v.Type()).Own.Has(traits.CBORTags|traits.CBORForm) {
+			return false // the key may exist only in CBOR
+		}
+		if v.Kind() == reflect.Map && i == len(path)-1 { // Put may add the entry
+			return outgoing.FitsJSON(v.Type().Elem())
+		}
+		v = partOf(v, key)
+	}
+	return v.IsValid() && outgoing.FitsJSON(v.Type())
 }
 
 // Reserve makes sure that out has a value to replace at the JSON pointer place. args and kwargs are its arguments
@@ -66,17 +89,17 @@ func withPlace(v codec.Value, x any, path []string) (_ codec.Value, err error) {
 		return v, nil
 	}
 	if !wire.IsBuiltin(v.Codec()) { // it cannot be searched
-		if v, err = gofunc.EncodePart(codec.CBOR{}, x); err != nil {
+		if v, err = outgoing.Encode(codec.CBOR{}, x, outgoing.Template); err != nil {
 			return v, fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
 		}
 	}
-	if v, err = gofunc.OpenMessages(v, x, path); err != nil {
+	if v, err = openMessages(v, x, path); err != nil {
 		return v, err
 	}
 	if _, there := v.Get(path...); there {
 		return v, nil
 	}
-	if err := gofunc.CheckField(x, path); err != nil {
+	if err := checkField(x, path); err != nil {
 		return v, err
 	}
 	return withNull(v, path)

@@ -138,7 +138,7 @@ func registerIdentities(t *testing.T, node *mpreg.Server, typ reflect.Type) {
 	for name, param := range map[string]reflect.Type{"same": typ, "each": stream} {
 		signature := reflect.FuncOf([]reflect.Type{param}, []reflect.Type{param}, false)
 		identity := reflect.MakeFunc(signature, func(args []reflect.Value) []reflect.Value { return args })
-		testkit.Must(t, node.Register(name, identity.Interface()))
+		testkit.Must(t, node.Register(name, mpreg.Func(identity.Interface(), mpreg.Params("x"))))
 	}
 }
 

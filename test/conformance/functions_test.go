@@ -67,6 +67,7 @@ func functions(h goHost, p *probes) map[string]function {
 		"repeat":   {fn: s.repeat},
 		"join":     {fn: s.join},
 		"greet":    {fn: s.greet},
+		"verbatim": {fn: s.verbatim},
 		"numbers":  {fn: s.numbers},
 
 		"shard":    {fn: s.shard, locs: shards},

@@ -9,6 +9,8 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/specimen"
 )
 
 func roundTrip(c *cell) {
@@ -159,4 +161,24 @@ func (service) numbers(_ context.Context, d deployment) ([]int, error) {
 func ownMethods(c *cell) {
 	sent := json.RawMessage(`{"pods": {"1": 10, "2": 20}, "port": 8080.0, "status": {"wanted": 3}}`)
 	c.wantResult(c.do(call("numbers", sent)), []int{10, 20, 8080, 0})
+}
+
+func (service) verbatim(_ context.Context, v specimen.Verbatim) (specimen.Verbatim, error) {
+	return v, nil
+}
+
+func exactJSON(c *cell) {
+	const price specimen.Verbatim = "12.50"
+	client := c.goClient()
+	called, err := mpreg.Call[specimen.Verbatim](c.ctx, client, "verbatim", price)
+	testkit.Must(c, err)
+
+	r := mpreg.NewRequest()
+	last := r.Add("verbatim", r.Add("verbatim", price))
+	response, err := client.Do(c.ctx, r)
+	testkit.Must(c, err)
+	inGraph, err := mpreg.Get[specimen.Verbatim](response, last)
+	if called != price || inGraph != price {
+		c.Errorf("got %s from a call, and %s with error %v from a graph; want %s", called, inGraph, err, price)
+	}
 }

@@ -66,6 +66,7 @@ var scenarios = []scenario{
 	{"values/round-trip", roundTrip, "Large integers, Unicode, null and nested values arrive unchanged."},
 	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
 	{"values/own-types", ownMethods, "Enum keys, whole floats and inner objects without a known field fit the function's types."},
+	{"values/exact-json", exactJSON, "A value that CBOR would change, such as `12.50`, arrives unchanged in a call and in a graph."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
 	{"values/binary-arguments", binaryArguments, "The caller's own types for bytes and arrays fit the function's."},
 	{"values/binary-results", binaryResults, "Bytes and arrays return with their types."},
@@ -204,6 +205,11 @@ var exclusions = []exclusion{
 	{
 		[]string{"values/named"},
 		[]string{worker, javascriptWorker}, "The worker's parameters have no names.",
+	},
+	{
+		[]string{"values/exact-json"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript", worker, pythonWorker, javascriptWorker},
+		"Only Go types have marshal methods.",
 	},
 	{
 		[]string{"values/own-types"},

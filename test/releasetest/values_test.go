@@ -9,10 +9,9 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestValues checks that each value which the newest release carries also arrives between it and today's version.
+// TestValues checks that each value which a recent release carries also arrives between it and today's version.
 func TestValues(t *testing.T) {
-	commits := releases(t)
-	eachCommit(t, commits[len(commits)-1:], func(t *testing.T, old, today *version) {
+	eachReleaseSince(t, fifthRelease, func(t *testing.T, old, today *version) {
 		wantExchange(t, buildValues(t, old.tree), buildValues(t, today.tree))
 	})
 }

@@ -5,16 +5,19 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 
 	"program/specimen"
 )
 
-// each calls visit for each specimen in each codec.
+// each calls visit for each specimen in each codec, and for each pair in CBOR.
 func each(visit func(name string, s specimen.Specimen, c codec.Codec)) {
 	for seed := range uint64(2) {
 		for _, s := range specimen.All(seed) {
@@ -25,12 +28,35 @@ func each(visit func(name string, s specimen.Specimen, c codec.Codec)) {
 			}
 		}
 	}
+	for _, pair := range slices.Concat(specimen.Pairs(0)) {
+		visit(pair.String(), specimen.Specimen{Value: pair.Value(), Want: pair.Value()}, codec.CBOR{})
+	}
+}
+
+// An encoding is a value as a codec has written it, and as a client has sent it, possibly in another codec.
+type encoding struct {
+	Written, Sent []byte
+	SentInJSON    bool
 }
 
 func encode() error {
-	encoded := make(map[string][]byte)
+	var sent mpreg.Value
+	record := func(_ context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+		sent = inv.Args[0]
+		return mpreg.Value{}, nil
+	}
+	intercept := func(mpreg.Invoker) mpreg.Invoker { return record }
+	client := mpreg.NewClient("ws://127.0.0.1:1", mpreg.WithInterceptors(intercept)) // it never connects
+	defer client.Close()
+	encoded := make(map[string]encoding)
 	each(func(name string, s specimen.Specimen, c codec.Codec) {
-		encoded[name], _ = c.Append(nil, s.Value) // without data, the specimen does not arrive
+		var e encoding
+		e.Written, _ = c.Append(nil, s.Value) // without data, the specimen does not arrive
+		if _, err := client.With(mpreg.UseCodec(c)).Call(context.Background(), "f", s.Value); err == nil {
+			e.Sent = sent.Bytes()
+			e.SentInJSON = sent.Codec() == codec.JSON{}
+		}
+		encoded[name] = e
 	})
 	return json.NewEncoder(os.Stdout).Encode(encoded)
 }
@@ -40,13 +66,20 @@ func decode(file string) error {
 	if err != nil {
 		return err
 	}
-	var encoded map[string][]byte
+	var encoded map[string]encoding
 	if err := json.Unmarshal(text, &encoded); err != nil {
 		return err
 	}
 	each(func(name string, s specimen.Specimen, c codec.Codec) {
-		if s.Arrives(func(dst any) error { return c.Decode(encoded[name], dst) }) == nil {
+		e := encoded[name]
+		if s.Arrives(codec.Raw(c, e.Written).Decode) == nil {
 			fmt.Println(name)
+		}
+		if e.SentInJSON {
+			c = codec.JSON{}
+		}
+		if s.Arrives(codec.Raw(c, e.Sent).DecodeArgument) == nil {
+			fmt.Println(name + "/sent")
 		}
 	})
 	return nil

@@ -1,4 +1,4 @@
-package gofunc
+package put
 
 import (
 	"fmt"
@@ -10,31 +10,32 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// CheckField returns an error if path leads to a struct or message within x, and ends in a field that it lacks. Decoding
+// checkField returns an error if path leads to a struct or message within x, and ends in a field that it lacks. Decoding
 // would drop a value there.
-func CheckField(x any, path []string) error {
+func checkField(x any, path []string) error {
 	v, rest := descend(reflect.ValueOf(x), path[:len(path)-1])
 	rest = path[len(path)-1-len(rest):]
 	switch {
 	case v.Kind() != reflect.Struct:
 		return nil
 	case protohook.KindOf(v.Type()) == protohook.Adapted:
-		return protohook.Messages().CheckField(addressOf(v), rest)
+		return protohook.Messages().CheckField(marshaler.PointerTo(v).Interface(), rest)
 	}
 	fields := codec.Fields(v.Type())
-	hasOwnKeys := len(fields) == 0 && marshalsItself(v.Type(), toEncode)
+	hasOwnKeys := len(fields) == 0 && traits.EncodesItself(v.Type())
 	if len(rest) > 1 || hasOwnKeys || slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Key == rest[0] }) {
 		return nil
 	}
 	return fmt.Errorf("%s has no field with the JSON name %q", v.Type(), rest[0])
 }
 
-// OpenMessages returns v, the encoding of x, with the binary protobuf messages along path opened, so that a node can
+// openMessages returns v, the encoding of x, with the binary protobuf messages along path opened, so that a node can
 // replace the value there.
-func OpenMessages(v codec.Value, x any, path []string) (_ codec.Value, err error) {
+func openMessages(v codec.Value, x any, path []string) (_ codec.Value, err error) {
 	if !cborext.IsBinary(v.Codec()) {
 		return v, nil
 	}
@@ -64,7 +65,7 @@ func OpenMessages(v codec.Value, x any, path []string) (_ codec.Value, err error
 func messageAt(x any, path []string, item []byte) (any, error) {
 	v, rest := descend(reflect.ValueOf(x), path)
 	if len(rest) == 0 && v.IsValid() && protohook.IsBinaryMessage(v.Type()) {
-		return addressOf(v), nil
+		return marshaler.PointerTo(v).Interface(), nil
 	}
 	return protohook.Messages().Resolve(item) // x has it in encoded form
 }
@@ -72,9 +73,7 @@ func messageAt(x any, path []string, item []byte) (any, error) {
 // descend follows the keys of path through v as far as they exist, but not into a message. It returns the remaining keys.
 func descend(v reflect.Value, path []string) (_ reflect.Value, rest []string) {
 	for {
-		for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
-			v = v.Elem()
-		}
+		v = indirect(v)
 		if len(path) == 0 {
 			return v, nil
 		}
@@ -85,6 +84,14 @@ func descend(v reflect.Value, path []string) (_ reflect.Value, rest []string) {
 		v = inner
 		path = path[1:]
 	}
+}
+
+// indirect returns what the pointers and interfaces at v lead to, or the zero Value if one is nil.
+func indirect(v reflect.Value) reflect.Value {
+	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
+		v = v.Elem()
+	}
+	return v
 }
 
 // partOf returns the field or element of v that is encoded under key, or the zero Value.
@@ -132,14 +139,4 @@ func keyText(key reflect.Value) string {
 		return strconv.FormatUint(key.Uint(), 10)
 	}
 	return fmt.Sprint(key)
-}
-
-// addressOf returns a pointer to v, or to a copy.
-func addressOf(v reflect.Value) any {
-	if !v.CanAddr() {
-		copied := reflect.New(v.Type()).Elem()
-		copied.Set(v)
-		v = copied
-	}
-	return v.Addr().Interface()
 }

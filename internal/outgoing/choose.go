@@ -1,0 +1,141 @@
+package outgoing
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/traits"
+	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
+
+// choose decides between JSON and the codec that the sender asked for, in which x was encoded as v, or failed with err.
+// It switches to JSON only if a part of x needs that, and all of x survives it.
+func choose(x part, v codec.Value, err error, use Use) (codec.Value, error) {
+	rejected := errors.Is(err, codec.ErrInexact) || errors.Is(err, marshaler.ErrNeedsJSON)
+	maySwitch := err == nil && use != Template && wire.IsCBORBased(v.Codec())
+	needsJSON := rejected || (maySwitch && changesInCBOR(x, use))
+	if !needsJSON {
+		return v, err
+	}
+	if text, ok := inJSON(x, v, rejected); ok {
+		return text, nil
+	}
+	return v, err
+}
+
+// changesInCBOR reports whether a part of x arrives unchanged only in JSON.
+func changesInCBOR(x part, use Use) bool {
+	// In a field or a list, CBOR has a json.Number as a string, because the first release decodes nothing else there.
+	// Only a receiver without the Go type notices that, so JSON is no better if it would give that receiver other strings.
+	quotesNumbers := x.traits.All.Has(traits.Number) && !x.traits.Own.Has(traits.Number)
+	if use == Final && quotesNumbers && !x.traits.All.Has(traits.TextInJSON|traits.Interface|traits.Encoded) {
+		return true
+	}
+
+	// A type that decodes itself from JSON gets text that was transcoded twice. That text has sorted keys, and 1.5 where
+	// the type wrote 1.50. Most types read it as the same value, but an ordered map or a decimal with a scale does not.
+	// No rule can tell them apart, so the sender tries each such part.
+	_, found := x.find(traits.ReadsJSON, func(p part) step {
+		switch {
+		case p.traits.Own.Has(traits.ReadsJSON):
+			return stopIf(!survives(p, codec.CBOR{}, codec.JSON{}) && survives(p, codec.JSON{}, codec.JSON{}))
+		case hasMarshalCBOR(p):
+			return skip
+		}
+		return descend
+	})
+	return found
+}
+
+// mayNeedCBOR are the traits of the parts that JSON may change without an error.
+const mayNeedCBOR = traits.Interface | traits.Encoded | traits.CBORForm | traits.CBORTags
+
+// inJSON encodes x in JSON, and reports whether all of x survives that. v is x in the sender's codec, unless that codec
+// has rejected x.
+func inJSON(x part, v codec.Value, rejected bool) (_ codec.Value, ok bool) {
+	if !rejected && cborext.IsBinary(v.Codec()) && cborext.HasMessages(v.Bytes()) {
+		return codec.Value{}, false // JSON would drop their unknown fields
+	}
+	text, err := codec.Encode(codec.JSON{}, x.value.Interface())
+	if err != nil { // x contains NaN, for example
+		return codec.Value{}, false
+	}
+	_, changes := x.find(mayNeedCBOR, func(p part) step { return stopAtChangeInJSON(p, rejected) })
+	return text, !changes
+}
+
+// stopAtChangeInJSON stops a search at a part that a receiver with the sender's types gets differently from JSON than from CBOR.
+//
+// If CBOR has rejected the value, such a part fails the call. An interface then counts only if it directly holds what
+// JSON turns into text. A struct in an interface does not count, because its receiver usually declares the struct.
+func stopAtChangeInJSON(p part, rejected bool) step {
+	switch own := p.traits.Own; {
+	case !p.value.CanInterface(): // an unexported embedded struct, of which only the fields are accessible
+	case own.Has(traits.Interface) && rejected:
+		switch p.value.Interface().(type) {
+		case []byte, time.Time, map[any]any:
+			return stop
+		}
+	case own.Has(traits.Interface | traits.Encoded):
+		return stopIf(!rejected && !decodesAlike(p.value.Interface()))
+	case own.Has(traits.CBORForm):
+		// A type that only writes its two forms survives neither codec, and loses nothing to JSON.
+		reliesOnCBOR := !traits.EncodesItself(p.value.Type()) || survives(p, codec.CBOR{}, codec.CBOR{})
+		return stopIf(reliesOnCBOR && !survives(p, codec.JSON{}, codec.CBOR{}))
+	case own.Has(traits.CBORTags) && hasFieldInOneCodec(p.value):
+		return stop
+	}
+	return descend
+}
+
+// survives reports whether c decodes its encoding of p into an equal value. Equal values may differ in memory, for
+// example in a cached field, so it also accepts one that the codec reference encodes as it encodes p.
+func survives(p part, c, reference codec.Codec) (same bool) {
+	defer func() { _ = recover() }() // a method may not expect a zero receiver; same then stays false
+	x := p.value.Interface()
+	decoded := reflect.New(p.value.Type())
+	data, err := c.Append(nil, x)
+	if err != nil || c.Decode(data, decoded.Interface()) != nil {
+		return false
+	}
+	if reflect.DeepEqual(x, decoded.Elem().Interface()) {
+		return true
+	}
+	want, wantErr := reference.Append(nil, x)
+	got, _ := reference.Append(nil, decoded.Interface())
+	return wantErr != nil || bytes.Equal(got, want) // c is no worse than a reference that cannot encode x
+}
+
+// decodesAlike reports whether x arrives in an any as the same value from both codecs.
+func decodesAlike(x any) bool {
+	var arrived [2]any
+	for i, c := range [...]codec.Codec{codec.JSON{}, codec.CBOR{}} {
+		v, err := codec.Encode(c, x)
+		if err != nil || v.Decode(&arrived[i]) != nil {
+			return false
+		}
+	}
+	return reflect.DeepEqual(arrived[0], arrived[1])
+}
+
+// hasFieldInOneCodec reports whether the struct v has data in a field that the tag "-" hides from only one codec.
+func hasFieldInOneCodec(v reflect.Value) bool {
+	for _, f := range reflect.VisibleFields(v.Type()) {
+		tag := f.Tag.Get("cbor")
+		inOneCodec := tag != "" && (tag == "-") != (f.Tag.Get("json") == "-")
+		if field, err := v.FieldByIndexErr(f.Index); inOneCodec && err == nil && !field.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// hasMarshalCBOR reports whether a method writes p in CBOR, so that its fields say nothing about that form.
+func hasMarshalCBOR(p part) bool {
+	return p.traits.Own.Has(traits.CBORForm) && marshaler.Of(p.value.Type()).EncodeCBOR == marshaler.CBOR
+}

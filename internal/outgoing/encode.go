@@ -1,0 +1,97 @@
+// Package outgoing encodes the Go values that a program sends: arguments, keywords, the literals and fallbacks of call
+// graphs, results and stream items.
+//
+// Each value names its codec on the wire, so a sender may use JSON for one that CBOR would change. The function choose
+// makes that decision. The package also rejects a value that would lose data: one with invalid UTF-8, or with a struct
+// that has no encodable fields.
+package outgoing
+
+import (
+	"reflect"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/traits"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// A Use says what nodes may do with a value before its receiver decodes it.
+type Use uint8
+
+const (
+	// Final is the use of a plain call's argument, a result or a stream item.
+	Final Use = iota
+
+	// Literal is the use of an argument or a fallback in a call graph, which may end up inside another command's CBOR
+	// argument. A json.Number keeps all its digits there only as a string, so it is no reason to switch to JSON.
+	Literal
+
+	// Template is the use of an argument into which a node inserts results that may not survive JSON. A result takes the
+	// argument's codec, so the argument switches only if its codec rejects it.
+	Template
+)
+
+// Encode encodes x in c, or in JSON if only that carries it unchanged.
+//
+// A JSON or CBOR [codec.Value] is passed through, because every node can decode it and transcoding could change it, for
+// example from bytes to a string.
+func Encode(c codec.Codec, x any, use Use) (codec.Value, error) {
+	_, v, err := Append(nil, c, x, use)
+	return v, err
+}
+
+// Append is like [Encode], but appends to dst. It returns the extended buffer and a Value that aliases it. The Value
+// has separate memory if x is a Value or needs another codec.
+func Append(dst []byte, c codec.Codec, x any, use Use) (_ []byte, v codec.Value, err error) {
+	if encoded, ok := x.(codec.Value); ok {
+		v, err = passThrough(c, encoded)
+	} else {
+		var data []byte
+		if data, err = c.Append(dst, x); err == nil {
+			v = wire.Simplify(codec.Raw(c, data[len(dst):len(data):len(data)]))
+			dst = data
+		}
+	}
+	v, err = Finish(x, v, err, use)
+	return dst, v, err
+}
+
+func passThrough(c codec.Codec, v codec.Value) (codec.Value, error) {
+	switch v.Codec().(type) {
+	case codec.JSON:
+		return v, nil
+	case codec.CBOR: // another library may have written it
+		data, err := wire.Definite(v.Bytes())
+		return codec.Raw(codec.CBOR{}, data), err
+	}
+	return v.In(c)
+}
+
+// Finish is [Encode] for a sender that has called the codec itself. v and err are the results of encoding x.
+func Finish(x any, v codec.Value, err error, use Use) (codec.Value, error) {
+	switch x.(type) {
+	case nil, bool, int, int64, float64, []byte:
+		return v, err
+	}
+	whole := partOf(reflect.ValueOf(x))
+	if err != nil || whole.traits.All.Has(traits.Number|traits.ReadsJSON) {
+		v, err = choose(whole, v, err, use)
+	}
+	if err != nil || whole.traits.Own.Has(traits.Encoded) {
+		return v, err
+	}
+	if err := checkUTF8(v, x); err != nil {
+		return codec.Value{}, err
+	}
+	return v, checkLoss(v, whole)
+}
+
+// InJSON encodes x in JSON, and reports whether all of x survives that. v is the result of [Finish] for x.
+func InJSON(x any, v codec.Value) (_ codec.Value, ok bool) {
+	if x == nil {
+		return codec.Value{}, true
+	}
+	return inJSON(partOf(reflect.ValueOf(x)), v, false)
+}
+
+// FitsJSON reports whether JSON either carries a value of type t unchanged or rejects it, whatever the value holds.
+func FitsJSON(t reflect.Type) bool { return !traits.Of(t).All.Has(mayNeedCBOR) }

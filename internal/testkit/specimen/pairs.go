@@ -1,0 +1,124 @@
+package specimen
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"reflect"
+	"time"
+
+	"github.com/fxamacker/cbor/v2"
+)
+
+// A Need says which codec carries a value unchanged.
+type Need uint8
+
+const (
+	Either    Need = iota // Both do.
+	NeedsCBOR             // JSON changes or rejects the value.
+	NeedsJSON             // CBOR changes it.
+	OnlyJSON              // CBOR rejects it.
+)
+
+// A Half is one of the two values of a [Pair].
+type Half struct {
+	Name  string
+	Need  Need
+	Value any
+}
+
+// A Pair is two values that travel as the fields A and B of one struct, and so in one codec.
+type Pair struct{ A, B Half }
+
+func (p Pair) String() string { return p.A.Name + "+" + p.B.Name }
+
+// Has reports whether one of the values has the given need.
+func (p Pair) Has(need Need) bool { return p.A.Need == need || p.B.Need == need }
+
+// Value returns the struct. It has a third field, the integer Slot, into which a call graph can put a result.
+func (p Pair) Value() any {
+	v := reflect.New(reflect.StructOf([]reflect.StructField{
+		{Name: "A", Type: reflect.TypeOf(p.A.Value)},
+		{Name: "B", Type: reflect.TypeOf(p.B.Value)},
+		{Name: "Slot", Type: reflect.TypeFor[int]()},
+	})).Elem()
+	v.Field(0).Set(reflect.ValueOf(p.A.Value))
+	v.Field(1).Set(reflect.ValueOf(p.B.Value))
+	return v.Interface()
+}
+
+// Verbatim is a type that keeps its JSON as it was written, like a decimal with a scale or an ordered map.
+type Verbatim string
+
+// MarshalJSON returns v.
+func (v Verbatim) MarshalJSON() ([]byte, error) { return []byte(v), nil }
+
+// UnmarshalJSON sets v.
+func (v *Verbatim) UnmarshalJSON(text []byte) error {
+	*v = Verbatim(text)
+	return nil
+}
+
+// sealed has content that only its CBOR methods reach.
+type sealed struct{ content string }
+
+func (s sealed) MarshalCBOR() ([]byte, error)     { return cbor.Marshal(s.content) }
+func (s *sealed) UnmarshalCBOR(data []byte) error { return cbor.Unmarshal(data, &s.content) }
+
+type tagged struct {
+	Renamed int `cbor:"r"`
+	Hidden  int `json:"-" cbor:"h"`
+}
+
+var (
+	moment = time.Unix(1e9, 5).UTC()
+
+	price      = Half{"12.50", NeedsJSON, Verbatim("12.50")}
+	bytesInAny = Half{"bytes-in-any", NeedsCBOR, map[string]any{"scan": []byte("pdf")}}
+
+	// halves has a value for each reason to prefer a codec, and similar ones that prefer none.
+	halves = []Half{
+		price,
+		{"ordered-map", NeedsJSON, []Verbatim{`{"b":1,"a":2}`}},
+		{"long-decimal", OnlyJSON, Verbatim("12345678901234567.89")},
+		bytesInAny,
+		{"time-in-any", NeedsCBOR, []any{[]any{moment}}},
+		{"keys-in-any", NeedsCBOR, []any{map[any]any{int64(1): "a"}}},
+		{"infinity", NeedsCBOR, math.Inf(1)},
+		{"cbor-methods", NeedsCBOR, &sealed{"x"}},
+		{"cbor-only-field", NeedsCBOR, tagged{1, 2}},
+		{"12.55", Either, Verbatim("12.55")},
+		{"numbers", Either, []json.Number{"1.50", "123456789012345678901234567890"}},
+		{"bytes", Either, []byte("pdf")},
+		{"time", Either, moment},
+		{"integer-keys", Either, map[int]string{1: "a"}},
+		{"plain-any", Either, map[string]any{"a": []any{nil, true, int64(1), 1.0, "x"}}},
+		{"cbor-names", Either, tagged{Renamed: 1}},
+		{"nil", Either, (*sealed)(nil)},
+	}
+)
+
+// Pairs returns all pairs of some handwritten values. It also pairs each generated specimen that both codecs carry with
+// a value that needs JSON, and with one that needs CBOR.
+func Pairs(seed uint64) (handwritten, generated []Pair) {
+	for i, a := range halves {
+		for _, b := range halves[i:] {
+			handwritten = append(handwritten, Pair{a, b})
+		}
+	}
+	for _, s := range All(seed) {
+		_, carried := s.StandardJSON()
+		dependsOnGoVersion := s.Type.Has("To", "Append")
+		hasOneDirection := s.Type.Has("Reader", "Writer")
+		mayInheritCBOR := s.Position == "embedded" && s.Type.Has("CBOR", "TextAsBytes")
+		if !carried || dependsOnGoVersion || hasOneDirection || s.Position == "any" {
+			continue
+		}
+		half := Half{fmt.Sprint(s), Either, s.Value}
+		generated = append(generated, Pair{half, price})
+		if !mayInheritCBOR {
+			generated = append(generated, Pair{bytesInAny, half})
+		}
+	}
+	return handwritten, generated
+}

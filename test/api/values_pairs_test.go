@@ -1,0 +1,156 @@
+package mpreg_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/specimen"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// pairRoutes are the ways in which a value is encoded. All but "fallback" encode it again as a result or a stream item.
+var pairRoutes = map[string]func(context.Context, *mpreg.Client, any) (mpreg.Value, error){
+	"argument":    valuePaths["call"],
+	"stream item": valuePaths["stream"],
+	"keyword": func(ctx context.Context, c *mpreg.Client, x any) (mpreg.Value, error) {
+		return c.Call(ctx, "same", mpreg.Kwargs{"x": x})
+	},
+	"collected item": func(ctx context.Context, c *mpreg.Client, x any) (mpreg.Value, error) {
+		var input iter.Seq[any] = func(yield func(any) bool) { yield(x) }
+		list, err := c.Call(ctx, "each", input)
+		item, _ := list.Get("0")
+		return item, err
+	},
+	"literal":         graphRoute(func(r *mpreg.Request, x any) *mpreg.Command { return r.Add("same", r.Add("same", x)) }),
+	"literal keyword": graphRoute(func(r *mpreg.Request, x any) *mpreg.Command { return r.Add("same", mpreg.Kwargs{"x": x}) }),
+	"fallback":        graphRoute(func(r *mpreg.Request, x any) *mpreg.Command { return r.Add("fail").Optional(time.Minute, x) }),
+	"literal with Put": graphRoute(func(r *mpreg.Request, x any) *mpreg.Command {
+		return r.Add("same", x).Put("Slot", r.Add("echo", 0))
+	}),
+}
+
+func graphRoute(build func(*mpreg.Request, any) *mpreg.Command) func(context.Context, *mpreg.Client, any) (mpreg.Value, error) {
+	return func(ctx context.Context, c *mpreg.Client, x any) (mpreg.Value, error) {
+		r := mpreg.NewRequest()
+		last := build(r, x)
+		response, err := c.Do(ctx, r)
+		if err != nil {
+			return mpreg.Value{}, err
+		}
+		return response.Value(last)
+	}
+}
+
+func TestFieldsDoNotDependOnTheirNeighbours(t *testing.T) {
+	handwritten, generated := specimen.Pairs(*valueSeeds)
+	t.Run("handwritten", func(t *testing.T) { sendPairs(t, handwritten) })
+	t.Run("generated", func(t *testing.T) {
+		testkit.Slow(t)
+		sendPairs(t, generated)
+	})
+}
+
+func sendPairs(t *testing.T, pairs []specimen.Pair) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := mpregtest.NewCluster(t, 2)
+		provider := cluster.Node(0).Server()
+		provider.MustRegister("fail", func() error { return mpreg.NotFound })
+		clients := map[string]*mpreg.Client{
+			"direct":  cluster.Node(0).Client(mpreg.WithCodec(codec.CBOR{})),
+			"relayed": cluster.Node(1).Client(mpreg.WithCodec(codec.CBOR{}), mpreg.WithoutDiscovery(), mpreg.WaitForRoute()),
+		}
+		for _, pair := range pairs {
+			registerIdentities(t, provider, reflect.TypeOf(pair.Value()))
+			for entry, client := range clients {
+				for route, send := range pairRoutes {
+					got, err := send(t.Context(), client, pair.Value())
+					if err := checkPair(pair, got, err); err != nil {
+						t.Errorf("%s, %s, as a %s: %v", pair, entry, route, err)
+					}
+				}
+			}
+			provider.Unregister("same")
+			provider.Unregister("each")
+		}
+	})
+}
+
+// checkPair checks that both values of a pair have arrived, unless the pair fits neither codec. Then it must stay in CBOR.
+func checkPair(pair specimen.Pair, got mpreg.Value, err error) error {
+	if pair.Has(specimen.OnlyJSON) && pair.Has(specimen.NeedsCBOR) {
+		if !errors.Is(err, codec.ErrInexact) {
+			return errors.Join(errors.New("want the error that CBOR would round the number"), err)
+		}
+		return nil
+	}
+	arrived := reflect.New(reflect.TypeOf(pair.Value()))
+	if err := errors.Join(err, got.DecodeResult(arrived.Interface())); err != nil {
+		return err
+	}
+	for i, half := range []specimen.Half{pair.A, pair.B} {
+		transcoded := half.Need == specimen.NeedsJSON && pair.Has(specimen.NeedsCBOR)
+		if field := arrived.Elem().Field(i).Interface(); !transcoded && !reflect.DeepEqual(field, half.Value) {
+			return fmt.Errorf("got %#v, want %#v", field, half.Value)
+		}
+	}
+	return nil
+}
+
+// A literal that needs JSON must not turn the bytes that a node inserts beside it into text.
+func TestInsertedResultDoesNotDependOnALiteral(t *testing.T) {
+	type invoice struct {
+		Total specimen.Verbatim
+		Scan  any
+		Extra map[string]any
+	}
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("kinds", func(in invoice) string { return fmt.Sprintf("%T %T", in.Scan, in.Extra["scan"]) })
+		r := mpreg.NewRequest()
+		scan := r.Add("echo", []byte("pdf"))
+		commands := map[*mpreg.Command]string{
+			r.Add("kinds", invoice{Total: "12.50", Scan: scan}):                                              "[]uint8 <nil>",
+			r.Add("kinds", invoice{Total: "12.50"}).Put("Scan", scan):                                        "[]uint8 <nil>",
+			r.Add("kinds", invoice{Total: "12.50", Extra: map[string]any{}}).Put("/args/0/Extra/scan", scan): "<nil> []uint8",
+		}
+		response, err := node.Client(mpreg.WithCodec(codec.CBOR{})).Do(t.Context(), r)
+		testkit.Must(t, err)
+		for command, want := range commands {
+			if got, err := mpreg.Get[string](response, command); got != want {
+				t.Errorf("got the kinds %q and error %v, want %q", got, err, want)
+			}
+		}
+	})
+}
+
+func TestCollectedItemsShareACodec(t *testing.T) {
+	type line struct {
+		Price specimen.Verbatim
+		Note  any
+	}
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		registerIdentities(t, node.Server(), reflect.TypeFor[line]())
+		client := node.Client(mpreg.WithCodec(codec.CBOR{}))
+		for _, test := range []struct{ sent, want []line }{
+			{[]line{{"1.25", "a"}, {"1.50", nil}, {"1.75", "b"}}, []line{{"1.25", "a"}, {"1.50", nil}, {"1.75", "b"}}},
+			{[]line{{"1.50", nil}, {"1.25", []byte{1}}}, []line{{"1.5", nil}, {"1.25", []byte{1}}}},
+			{[]line{{"12345678901234567.89", nil}, {"1.25", []byte{1}}}, nil},
+		} {
+			got, err := mpreg.Call[[]line](t.Context(), client, "each", slices.Values(test.sent))
+			if !reflect.DeepEqual(got, test.want) || (err != nil) != (test.want == nil) {
+				t.Errorf("sent %v: got %v and error %v, want %v", test.sent, got, err, test.want)
+			}
+		}
+	})
+}
