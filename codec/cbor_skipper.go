@@ -5,7 +5,7 @@ import "github.com/mpreg/mpreg/internal/cborhead"
 // A skipper finds the ends of items in well-formed data. Sorting a map's keys skips its values, so it remembers the
 // ends of long maps; otherwise each level of nesting would scan them again.
 type skipper struct {
-	ends    map[int]int // by the index of a map
+	ends    map[int]int // the end of each long map, by its start
 	scanned int         // items so far, without those in remembered maps
 }
 

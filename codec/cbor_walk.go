@@ -28,8 +28,8 @@ const (
 )
 
 // skipCBOR returns the index after the item at i, or a negative error code. The item may
-// nest at most left levels.
-func skipCBOR(data []byte, i, left int) int {
+// nest at most depthLeft levels.
+func skipCBOR(data []byte, i, depthLeft int) int {
 	major, n, i := cborhead.Read(data, i)
 	if i < 0 {
 		return i
@@ -45,9 +45,9 @@ func skipCBOR(data []byte, i, left int) int {
 		}
 		return end
 	case cborhead.Array, cborhead.Map:
-		return walkCBOR(data, i, left, major, n, func(_, i int) int { return skipCBOR(data, i, left-1) })
+		return walkCBOR(data, i, depthLeft, major, n, func(_, i int) int { return skipCBOR(data, i, depthLeft-1) })
 	case cborhead.Tag:
-		return walkTagged(data, n, i, left, func(i, left int) int { return skipCBOR(data, i, left) })
+		return walkTagged(data, n, i, depthLeft, func(i, depthLeft int) int { return skipCBOR(data, i, depthLeft) })
 	}
 	return i
 }
@@ -62,12 +62,13 @@ const maxTags = 16
 // walkTagged skips an item's tags, the first of which ends at i. Each further tag counts as
 // a nesting level. It then calls content with the item's index and the remaining depth;
 // content returns the index after the item, or a negative error code.
-func walkTagged(data []byte, tag uint64, i, left int, content func(i, left int) int) int {
+func walkTagged(data []byte, tag uint64, i, depthLeft int, content func(i, depthLeft int) int) int {
 	for tags := 1; i >= 0 && i < len(data) && cborhead.Major(data[i]) == cborhead.Tag; tags++ {
 		if tags == maxTags {
 			return cborTags
 		}
-		if left--; left < 0 {
+		depthLeft--
+		if depthLeft < 0 {
 			return cborDeep
 		}
 		_, tag, i = cborhead.Read(data, i)
@@ -75,7 +76,7 @@ func walkTagged(data []byte, tag uint64, i, left int, content func(i, left int) 
 	if i < 0 {
 		return i
 	}
-	end := content(i, left)
+	end := content(i, depthLeft)
 	if (tag == tagPosBignum || tag == tagNegBignum) && end-i > maxBignum {
 		return cborLongInt
 	}
@@ -87,8 +88,8 @@ func walkTagged(data []byte, tag uint64, i, left int, content func(i, left int) 
 // from 0, and its index. In a map, keys have even numbers and values have odd
 // numbers. item returns the index after the item, or a negative number to end the
 // walk.
-func walkCBOR(data []byte, i, left int, major byte, n uint64, item func(n, i int) int) int {
-	if left == 0 {
+func walkCBOR(data []byte, i, depthLeft int, major byte, n uint64, item func(n, i int) int) int {
+	if depthLeft == 0 {
 		return cborDeep
 	}
 	switch {
@@ -109,10 +110,10 @@ func walkCBOR(data []byte, i, left int, major byte, n uint64, item func(n, i int
 	return i
 }
 
-// checkCBOR returns an error unless data is exactly one item that nests at most left
+// checkCBOR returns an error unless data is exactly one item that nests at most depthLeft
 // levels.
-func checkCBOR(data []byte, left int) error {
-	switch end := skipCBOR(data, 0, left); end {
+func checkCBOR(data []byte, depthLeft int) error {
+	switch end := skipCBOR(data, 0, depthLeft); end {
 	case len(data):
 		return nil
 	case cborDeep:

@@ -12,32 +12,18 @@ import (
 )
 
 // key reads a key of an object into a key of a map.
-func (d *decoder) key(t *target, i int, v reflect.Value) (int, error) {
-	it := d.item(i)
-	end, err := it.end, error(nil)
-	switch t.form {
+func (d *decoder) key(t *target, i int, v reflect.Value) (end int, err error) {
+	switch it := d.item(i); t.form {
 	case formString:
-		var text []byte
-		if text, end = d.keyBytes(i); it.kind != itemText && it.kind != itemInt && it.kind != itemBool && !d.isUUID(i) {
-			err = errMapKey
-		}
-		v.SetString(string(text))
+		end, err = d.stringKey(&it, v)
 	case formInt, formUint, formFloat, formBool, formDuration:
-		// In JSON all keys are text.
-		if it.kind == itemText {
-			if text := []byte(it.text(d.data)); isLiteral(text) && text[0] != '"' {
-				inner := decoder{data: text}
-				_, err = inner.value(t, 0, v)
-				break
-			}
-		}
-		end, err = d.value(t, i, v)
+		end, err = d.scalarKey(t, &it, v)
 	case formText:
 		end, err = d.textKey(t, &it, v)
 	default:
 		end, err = d.methodKey(t, i, v)
 	}
-	if err == nil && (!v.Comparable() || t.form == formAny && !isKeyKind(v.Interface())) {
+	if err == nil && !isStorableKey(t, v) {
 		err = errMapKey
 	}
 	if m, ok := err.(*mismatchError); ok { //nolint:errorlint // never wrapped within this package
@@ -45,6 +31,34 @@ func (d *decoder) key(t *target, i int, v reflect.Value) (int, error) {
 		err = &mismatchError{reason: fmt.Sprintf("has the key %q, which %s", excerpt(text), m.Reason()), err: m.err}
 	}
 	return end, err
+}
+
+// isStorableKey reports whether a Go map can store the decoded key v, and find it again.
+func isStorableKey(t *target, v reflect.Value) bool {
+	return v.Comparable() && (t.form != formAny || isKeyKind(v.Interface()))
+}
+
+// stringKey reads a key into a string. It accepts each kind of key that JSON writes as text.
+func (d *decoder) stringKey(it *item, v reflect.Value) (int, error) {
+	text, end := d.keyBytes(it.from)
+	v.SetString(string(text))
+	hasTextForm := it.kind == itemText || it.kind == itemInt || it.kind == itemBool || d.isUUID(it.from)
+	if !hasTextForm {
+		return end, errMapKey
+	}
+	return end, nil
+}
+
+// scalarKey reads a key into a number or a bool. In JSON all keys are text, so the value may be in quotes.
+func (d *decoder) scalarKey(t *target, it *item, v reflect.Value) (int, error) {
+	if it.kind == itemText {
+		if text := []byte(it.text(d.data)); isLiteral(text) && text[0] != '"' {
+			inner := decoder{data: text}
+			_, err := inner.value(t, 0, v)
+			return it.end, err
+		}
+	}
+	return d.value(t, it.from, v)
 }
 
 // textKey reads a key with UnmarshalText. The method gets an integer key of CBOR as its digits, as it does from JSON.
@@ -71,7 +85,7 @@ func (d *decoder) methodKey(t *target, i int, v reflect.Value) (int, error) {
 	if length != len(text) {
 		return d.value(t, i, v)
 	}
-	if d.inCBOR && t.own.EncodeCBORKey != marshaler.None {
+	if d.inCBOR && t.methods.EncodeCBORKey != marshaler.None {
 		// The method may write numbers too, such as cents as dollars. The key is its work if it would write the same.
 		if _, err := d.value(t, i, v); err == nil && hasCBORForm(v, d.data[i:end]) {
 			return end, nil

@@ -45,7 +45,7 @@ func (d *decoder) unmarshalCBOR(t *target, i int, part []byte, v reflect.Value) 
 	if rejection == nil {
 		return nil
 	}
-	if t.own.Decode != marshaler.None || embedsCBORMarshaler(t.typ) {
+	if t.methods.Decode != marshaler.None || embedsCBORMarshaler(t.typ) {
 		v.SetZero()
 		if text, err := d.asJSON(i, part); err == nil && decodeJSON(text, v.Addr().Interface(), modeArgument) == nil {
 			return nil
@@ -76,7 +76,7 @@ func unmarshalJSON(t *target, text []byte, v reflect.Value) error {
 	if !v.IsZero() {
 		before = reflect.ValueOf(v.Interface()) // a copy
 	}
-	err := marshaler.UnmarshalJSON(t.own.Decode, text, v)
+	err := marshaler.UnmarshalJSON(t.methods.Decode, text, v)
 	if err == nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func unmarshalJSON(t *target, text []byte, v reflect.Value) error {
 		return err
 	}
 	v.Set(before)
-	return marshaler.UnmarshalJSON(t.own.Decode, trimmed, v)
+	return marshaler.UnmarshalJSON(t.methods.Decode, trimmed, v)
 }
 
 // trimZeroFractions returns a copy of JSON text in which no number ends with ".0".
@@ -114,7 +114,7 @@ func (d *decoder) unmarshalError(t *target, i int, err error) error {
 	if wrong, ok := err.(*json.UnmarshalTypeError); ok && wrong.Field == "" { //nolint:errorlint // a wrapped error has more context
 		it := d.item(i)
 		m := d.mismatch(t, &it)
-		m.want = expected(d.targets().of(wrong.Type))
+		m.want = describeAccepted(d.targets().of(wrong.Type))
 		return m
 	}
 	it := d.item(i)

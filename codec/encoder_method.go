@@ -15,17 +15,17 @@ import (
 )
 
 // marshaledJSON appends what the JSON method of v writes. For CBOR it transcodes that.
-func (e encoder) marshaledJSON(dst []byte, s *source, v reflect.Value, left int) ([]byte, error) {
-	text, err := marshaler.MarshalJSON(s.own.Encode, v)
+func (e encoder) marshaledJSON(dst []byte, s *source, v reflect.Value, depthLeft int) ([]byte, error) {
+	text, err := marshaler.MarshalJSON(s.methods.Encode, v)
 	if err != nil {
 		return dst, err
 	}
 	if e.inCBOR {
-		out, err := e.encoded(dst, Raw(JSON{}, text), left)
+		out, err := e.encoded(dst, Raw(JSON{}, text), depthLeft)
 		if err != nil {
 			return dst, err
 		}
-		return out, checkCBOR(out[len(dst):], left)
+		return out, checkCBOR(out[len(dst):], depthLeft)
 	}
 	out := bytes.NewBuffer(dst)
 	if err := json.Compact(out, text); err != nil { // which also validates it
@@ -35,12 +35,12 @@ func (e encoder) marshaledJSON(dst []byte, s *source, v reflect.Value, left int)
 }
 
 // appendMarshaledCBOR appends what the MarshalCBOR method of v writes.
-func appendMarshaledCBOR(dst []byte, s *source, v reflect.Value, left int) ([]byte, error) {
+func appendMarshaledCBOR(dst []byte, s *source, v reflect.Value, depthLeft int) ([]byte, error) {
 	data, err := marshaler.Receiver[cbor.Marshaler](v).MarshalCBOR()
 	if err != nil {
 		return dst, err
 	}
-	if err := checkCBOR(data, left); err != nil {
+	if err := checkCBOR(data, depthLeft); err != nil {
 		return dst, fmt.Errorf("invalid result of MarshalCBOR for type %s: %w", v.Type(), err)
 	}
 	if s.mayInheritCBOR {
@@ -48,7 +48,7 @@ func appendMarshaledCBOR(dst []byte, s *source, v reflect.Value, left int) ([]by
 			return dst, fmt.Errorf("%s would lose fields to the MarshalCBOR method of an embedded type: %w", s.typ, marshaler.ErrNeedsJSON)
 		}
 	}
-	if s.own.Encode != marshaler.None {
+	if s.methods.Encode != marshaler.None {
 		data = restoreText(s, v, data)
 	}
 	return bulk.Append(dst, data), nil
@@ -96,7 +96,7 @@ func byteStringsAsText(data []byte) (changed []byte) {
 // readsBack reports whether the UnmarshalCBOR method of a type decodes data into a value with the JSON
 // form want. It is true for a type without that method.
 func readsBack(s *source, data []byte, want Value) (same bool) {
-	if s.own.DecodeCBOR != marshaler.CBOR {
+	if s.methods.DecodeCBOR != marshaler.CBOR {
 		return true
 	}
 	defer func() { _ = recover() }() // the method may never have seen such data; same then stays false

@@ -103,8 +103,8 @@ func TestFastPathFallsBackPerField(t *testing.T) {
 		want := host{Addr: netip.IPv6Loopback(), Aliases: []netip.Addr{{}}, Port: 80, Raw: encode(t, c, 1)}
 		want.Backup = new(want)
 		var got host
-		if err := encode(t, c, want).Decode(&got); err != nil || !reflect.DeepEqual(got, want) || !codec.StaysOnFastPath(c, want) {
-			t.Errorf("%s: got %+v, %v; on the fast path: %t", c.Name(), got, err, codec.StaysOnFastPath(c, want))
+		if err := encode(t, c, want).Decode(&got); err != nil || !reflect.DeepEqual(got, want) || !codec.StaysOnTypedPath(c, want) {
+			t.Errorf("%s: got %+v, %v; on the fast path: %t", c.Name(), got, err, codec.StaysOnTypedPath(c, want))
 		}
 		// The second key for List sends the whole value to the general path, after A has been decoded.
 		var twice struct {

@@ -53,9 +53,12 @@ func (f *fieldMatcher) offset(n int) int {
 
 // outranks reports whether key takes precedence over another key for the same field.
 func (f *fieldMatcher) outranks(key, other string) bool {
-	_, named := f.byKey[key]
-	_, otherNamed := f.byKey[other]
-	return named && !otherNamed || named == otherNamed && compareCBORText(key, other) > 0
+	_, isExact := f.byKey[key]
+	_, otherIsExact := f.byKey[other]
+	if isExact != otherIsExact {
+		return isExact
+	}
+	return compareCBORText(key, other) > 0
 }
 
 // clear sets the field n of a struct to its zero value.
@@ -71,7 +74,7 @@ const maxDeferred = 16
 // deferError records the error of field n in case a better key follows. It reports false if
 // key is an exact match or the limit is reached.
 func (f *fieldMatcher) deferError(n int, key []byte, err error) bool {
-	if _, named := f.byKey[string(key)]; named || f.deferred == maxDeferred {
+	if _, isExact := f.byKey[string(key)]; isExact || f.deferred == maxDeferred {
 		return false
 	}
 	f.deferred++

@@ -40,7 +40,7 @@ func (t *pathTree) findJSON(data []byte) bool {
 // pass.
 //
 // data is a parameter rather than a field of t so that the nodes can stay on the stack.
-func (t *pathTree) json(data []byte, i, left, n int) int {
+func (t *pathTree) json(data []byte, i, depthLeft, n int) int {
 	if i >= len(data) {
 		return -1
 	}
@@ -48,22 +48,22 @@ func (t *pathTree) json(data []byte, i, left, n int) int {
 	var end int
 	switch c := data[i]; {
 	case c == '{' && !t.isLeaf(n):
-		end = jsontext.WalkObject(data, i, left, func(key []byte, i int) int {
+		end = jsontext.WalkObject(data, i, depthLeft, func(key []byte, i int) int {
 			if below := t.jsonMember(n, key); below != 0 {
-				return t.json(data, i, left-1, below)
+				return t.json(data, i, depthLeft-1, below)
 			}
-			return jsontext.SkipValue(data, i, left-1)
+			return jsontext.SkipValue(data, i, depthLeft-1)
 		})
 	case c == '[' && !t.isLeaf(n):
 		below := t.elements(n)
-		end = jsontext.WalkArray(data, i, left, func(k, i int) int {
+		end = jsontext.WalkArray(data, i, depthLeft, func(k, i int) int {
 			if k == below.index {
-				return t.json(data, i, left-1, below.next())
+				return t.json(data, i, depthLeft-1, below.next())
 			}
-			return jsontext.SkipValue(data, i, left-1)
+			return jsontext.SkipValue(data, i, depthLeft-1)
 		})
 	default:
-		end = jsontext.SkipValue(data, i, left)
+		end = jsontext.SkipValue(data, i, depthLeft)
 	}
 	t.spans[n].End = end
 	return end
@@ -99,18 +99,18 @@ func (CBOR) FindAll(data []byte, paths [][]string) []Span {
 func (t *pathTree) findCBOR(data []byte) bool { return t.cbor(data, 0, MaxDepth, 0) == len(data) }
 
 // cbor is the CBOR counterpart of the json method.
-func (t *pathTree) cbor(data []byte, i, left, n int) int {
+func (t *pathTree) cbor(data []byte, i, depthLeft, n int) int {
 	t.spans[n].Start = i
-	end := t.cborInside(data, i, left, n)
+	end := t.cborInside(data, i, depthLeft, n)
 	t.spans[n].End = end
 	return end
 }
 
 // cborInside records only the descendants of n. cbor records n itself, because its span
 // includes the item's tags, which may precede i.
-func (t *pathTree) cborInside(data []byte, i, left, n int) int {
+func (t *pathTree) cborInside(data []byte, i, depthLeft, n int) int {
 	if t.isLeaf(n) {
-		return skipCBOR(data, i, left)
+		return skipCBOR(data, i, depthLeft)
 	}
 	major, count, next := cborhead.Read(data, i)
 	switch {
@@ -118,40 +118,40 @@ func (t *pathTree) cborInside(data []byte, i, left, n int) int {
 		return next
 	case major == cborhead.Tag:
 		if kind, _ := cborext.KindOf(data[i:]); kind != cborext.Other {
-			return skipCBOR(data, i, left)
+			return skipCBOR(data, i, depthLeft)
 		}
 		if kind := messageKind(data, i); kind == cborext.Message || kind == cborext.EnumValue {
-			return skipCBOR(data, i, left)
+			return skipCBOR(data, i, depthLeft)
 		}
-		return walkTagged(data, count, next, left, func(i, left int) int { return t.cborInside(data, i, left, n) })
+		return walkTagged(data, count, next, depthLeft, func(i, depthLeft int) int { return t.cborInside(data, i, depthLeft, n) })
 	case major == cborhead.Array:
 		below := t.elements(n)
-		return walkCBOR(data, next, left, major, count, func(k, i int) int {
+		return walkCBOR(data, next, depthLeft, major, count, func(k, i int) int {
 			if k == below.index {
-				return t.cbor(data, i, left-1, below.next())
+				return t.cbor(data, i, depthLeft-1, below.next())
 			}
-			return skipCBOR(data, i, left-1)
+			return skipCBOR(data, i, depthLeft-1)
 		})
 	case major == cborhead.Map:
 		below := 0
-		return walkCBOR(data, next, left, major, count, func(k, i int) int {
+		return walkCBOR(data, next, depthLeft, major, count, func(k, i int) int {
 			switch {
 			case k%2 == 0:
-				end := skipCBOR(data, i, left-1)
+				end := skipCBOR(data, i, depthLeft-1)
 				if end >= 0 {
 					below = t.cborMember(data, i, end, n)
 				}
 				return end
 			case below == 0:
 			case t.spans[below].Start == 0:
-				return t.cbor(data, i, left-1, below)
+				return t.cbor(data, i, depthLeft-1, below)
 			default:
 				t.spans[below].Start = -1 // a duplicate key is not found
 			}
-			return skipCBOR(data, i, left-1)
+			return skipCBOR(data, i, depthLeft-1)
 		})
 	}
-	return skipCBOR(data, i, left)
+	return skipCBOR(data, i, depthLeft)
 }
 
 // cborMember is like member but takes the encoded key data[i:end].

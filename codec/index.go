@@ -31,8 +31,10 @@ func (x *Index) Get(path ...string) (Value, bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.value.Codec()
-	cbor := isCBORBased(c)
-	if _, json := c.(JSON); !x.used || len(path) == 0 || !json && !cbor {
+	inCBOR := isCBORBased(c)
+	_, inJSON := c.(JSON)
+	indexable := inJSON || inCBOR
+	if !x.used || len(path) == 0 || !indexable {
 		x.used = true
 		return x.value.Get(path...)
 	}
@@ -45,13 +47,13 @@ func (x *Index) Get(path ...string) (Value, bool) {
 		return Value{}, false
 	}
 	at := Span{0, len(data)}
-	if !cbor {
+	if !inCBOR {
 		at.Start = jsontext.SkipSpace(data, 0)
 	}
 	for len(path) > 0 {
 		p := x.parts[at.Start]
 		if p == nil && at.End-at.Start > indexStep {
-			p = indexPart(data[:at.End], at.Start, cbor)
+			p = indexPart(data[:at.End], at.Start, inCBOR)
 			x.parts[at.Start] = p
 		}
 		if p == nil || p.fullScan {
@@ -59,7 +61,7 @@ func (x *Index) Get(path ...string) (Value, bool) {
 			return part, ok
 		}
 		var ok bool
-		if at, ok = p.find(data[:at.End], path[0], cbor); !ok {
+		if at, ok = p.find(data[:at.End], path[0], inCBOR); !ok {
 			return Value{}, false
 		}
 		path = path[1:]
@@ -87,25 +89,27 @@ type indexedPart struct {
 type indexMark struct{ number, at int }
 
 // indexPart indexes the value at i in well-formed data.
-func indexPart(data []byte, i int, cbor bool) *indexedPart {
+func indexPart(data []byte, i int, inCBOR bool) *indexedPart {
 	p := new(indexedPart)
-	size, members := len(data)-i, 0
+	size := len(data) - i
+	members := 0
 	element := func(n, i int) int {
 		if n == 0 || i-p.elements[len(p.elements)-1].at >= indexStep {
 			p.elements = append(p.elements, indexMark{n, i})
 		}
 		p.count = n + 1
-		return skipItem(data, i, cbor)
+		return skipItem(data, i, inCBOR)
 	}
 	// With too many members the rest of the scan is wasted, but it happens only once.
 	member := func(key []byte, i int) int {
-		end := skipItem(data, i, cbor)
-		if members++; members <= size/minMemberSize {
+		end := skipItem(data, i, inCBOR)
+		members++
+		if members <= size/minMemberSize {
 			if p.members == nil {
 				p.members = make(map[string]Span)
 			}
 			span := Span{i, end}
-			if _, twice := p.members[string(key)]; twice && cbor {
+			if _, twice := p.members[string(key)]; twice && inCBOR {
 				span = Span{}
 			}
 			p.members[string(key)] = span
@@ -113,11 +117,11 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 		return end
 	}
 	switch {
-	case !cbor && data[i] == '[':
+	case !inCBOR && data[i] == '[':
 		jsontext.WalkArray(data, i, MaxDepth, element)
-	case !cbor && data[i] == '{':
+	case !inCBOR && data[i] == '{':
 		jsontext.WalkObject(data, i, MaxDepth, func(quoted []byte, i int) int { return member(jsontext.UnquoteKey(quoted), i) })
-	case !cbor:
+	case !inCBOR:
 	default:
 		major, n, next := cborhead.Read(data, i)
 		switch major {
@@ -130,7 +134,9 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 					return member(key, i)
 				}
 				end := skipCBOR(data, i, MaxDepth)
-				key, p.fullScan = cborKey(data, i, end, p.fullScan)
+				var isText bool
+				key, isText = cborTextKey(data, i, end)
+				p.fullScan = p.fullScan || !isText // such a key may collide with the text of another
 				return end
 			})
 		case cborhead.Tag:
@@ -144,25 +150,24 @@ func indexPart(data []byte, i int, cbor bool) *indexedPart {
 	return p
 }
 
-// cborKey returns the text of the key data[i:end]. A non-text key may collide with the text
-// of another key, so it forces a full scan of the object.
-func cborKey(data []byte, i, end int, fullScan bool) ([]byte, bool) {
+// cborTextKey returns the content of the key data[i:end], if that is text.
+func cborTextKey(data []byte, i, end int) (text []byte, isText bool) {
 	major, _, next := cborhead.Read(data, i)
 	if major != cborhead.Text {
-		return nil, true
+		return nil, false
 	}
-	return data[next:end], fullScan
+	return data[next:end], true
 }
 
-func skipItem(data []byte, i int, cbor bool) int {
-	if cbor {
+func skipItem(data []byte, i int, inCBOR bool) int {
+	if inCBOR {
 		return skipCBOR(data, i, MaxDepth)
 	}
 	return jsontext.SkipValue(data, i, MaxDepth)
 }
 
 // find returns the span of the element or member that step selects.
-func (p *indexedPart) find(data []byte, step string, cbor bool) (Span, bool) {
+func (p *indexedPart) find(data []byte, step string, inCBOR bool) (Span, bool) {
 	if p.members != nil {
 		s := p.members[step]
 		return s, s != Span{}
@@ -177,10 +182,10 @@ func (p *indexedPart) find(data []byte, step string, cbor bool) (Span, bool) {
 	}
 	i := p.elements[k].at
 	for range n - p.elements[k].number {
-		i = skipItem(data, i, cbor)
-		if !cbor {
+		i = skipItem(data, i, inCBOR)
+		if !inCBOR {
 			i = jsontext.SkipSpace(data, jsontext.SkipSpace(data, i)+1) // after the comma
 		}
 	}
-	return Span{i, skipItem(data, i, cbor)}, true
+	return Span{i, skipItem(data, i, inCBOR)}, true
 }

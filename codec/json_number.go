@@ -25,15 +25,20 @@ func readDigits(data []byte, i int, n uint64) (sum uint64, end int) {
 // readWholePart reads the sign and the digits with which the number at i begins. n is valid for
 // up to maxUintDigits digits. end is -1 if they are malformed.
 func readWholePart(data []byte, i int) (n uint64, neg bool, digits, end int) {
-	if neg = i < len(data) && data[i] == '-'; neg {
+	neg = i < len(data) && data[i] == '-'
+	if neg {
 		i++
 	}
 	n, end = readDigits(data, i, 0)
-	if digits = end - i; digits == 0 || digits > 1 && data[i] == '0' {
+	digits = end - i
+	hasLeadingZero := digits > 1 && data[i] == '0'
+	if digits == 0 || hasLeadingZero {
 		return 0, false, 0, -1
 	}
 	return n, neg, digits, end
 }
+
+func isFraction(data []byte, i int) bool { return i < len(data) && data[i] == '.' }
 
 func isExponent(data []byte, i int) bool { return i < len(data) && (data[i] == 'e' || data[i] == 'E') }
 
@@ -41,7 +46,7 @@ func isExponent(data []byte, i int) bool { return i < len(data) && (data[i] == '
 // if it is malformed, is too large, or has a fraction or an exponent.
 func readJSONInteger(data []byte, i int) (n uint64, neg bool, end int) {
 	n, neg, digits, end := readWholePart(data, i)
-	if end < 0 || end < len(data) && data[end] == '.' || isExponent(data, end) {
+	if end < 0 || isFraction(data, end) || isExponent(data, end) {
 		return 0, false, -1
 	}
 	if digits > maxUintDigits {
@@ -64,9 +69,10 @@ func readJSONFloat(data []byte, i, bits int) (f float64, end int) {
 		return 0, -1
 	}
 	decimals := 0
-	if first := end + 1; end < len(data) && data[end] == '.' {
+	if first := end + 1; isFraction(data, end) {
 		n, end = readDigits(data, first, n)
-		if decimals = end - first; decimals == 0 {
+		decimals = end - first
+		if decimals == 0 {
 			return 0, -1
 		}
 	}
@@ -77,7 +83,8 @@ func readJSONFloat(data []byte, i, bits int) (f float64, end int) {
 		}
 	case digits+decimals <= maxUintDigits && n < 1<<53:
 		// Both operands are exact, so the quotient is correctly rounded.
-		if f = float64(n) / math.Pow10(decimals); neg {
+		f = float64(n) / math.Pow10(decimals)
+		if neg {
 			f = -f
 		}
 		if bits == 64 || !isFloat32Tie(f) {

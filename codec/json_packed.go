@@ -23,7 +23,7 @@ func (packedJSON) Append(dst []byte, v any) ([]byte, error) { return packedEncod
 func (packedJSON) Decode(data []byte, v any) error { return JSON{}.Decode(expandBlocks(data), v) }
 
 func (packedJSON) decode(data []byte, v any, mode decodeMode) error {
-	if decodeFast(data, v, packedEncoder, mode) {
+	if decodeTyped(data, v, packedEncoder, mode) {
 		return nil
 	}
 	return JSON{}.decode(expandBlocks(data), v, mode)
@@ -41,7 +41,8 @@ func expandBlocks(data []byte) (out []byte) {
 			out = base64.StdEncoding.AppendEncode(bulk.Grow(out, base64.StdEncoding.EncodedLen(len(b.Content))), b.Content)
 			continue
 		}
-		start, n := len(out), len(b.Content)/width
+		start := len(out)
+		n := len(b.Content) / width
 		for k := range n {
 			if k > 0 {
 				out = append(reserve(out, start, k, n), ',')
@@ -74,7 +75,8 @@ type blockLoops interface {
 }
 
 func (l floatLoops[T]) appendBlock(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
-	s, kind := sliceOf[T](v), packed.Kind(l.bits/8)
+	s := sliceOf[T](v)
+	kind := packed.Kind(l.bits / 8)
 	size := len(s) * kind.Width()
 	if !packed.Fits(size) {
 		return dst, false
@@ -115,7 +117,7 @@ func (l floatLoops[T]) decodeBlock(b packed.Block, v reflect.Value) bool {
 }
 
 // block sets the slice v to the string or list at i, if that is one block of its own type. Otherwise it returns -1.
-func (d *fastJSONDecoder) block(t *target, i, left int, v reflect.Value) int {
+func (d *typedJSONDecoder) block(t *target, i, depthLeft int, v reflect.Value) int {
 	b, end := packed.Read(d.data, i+1)
 	if end < 0 || end == len(d.data) || !d.validEnd(end+1) {
 		return -1
@@ -124,7 +126,7 @@ func (d *fastJSONDecoder) block(t *target, i, left int, v reflect.Value) int {
 	switch around := [2]byte{d.data[i], d.data[end]}; {
 	case t.bytes && b.Kind == packed.Bytes && around == [2]byte{'"', '"'}:
 		v.SetBytes(bulk.Clone(b.Content))
-	case floats != nil && around == [2]byte{'[', ']'} && left > 0 && v.Len() == 0 && floats.decodeBlock(b, v):
+	case floats != nil && around == [2]byte{'[', ']'} && depthLeft > 0 && v.Len() == 0 && floats.decodeBlock(b, v):
 	default:
 		return -1
 	}

@@ -69,7 +69,7 @@ func TestPackedMeansJSON(t *testing.T) {
 
 func TestPackedNeedsNoText(t *testing.T) {
 	x := blocks[[]byte, float32]{Bytes: make([]byte, 3000), Floats: make([]float32, 1000)}
-	if v, _ := codec.Encode(packedCodec, x); len(v.Bytes()) > 7100 || !codec.StaysOnFastPath(packedCodec, x) {
+	if v, _ := codec.Encode(packedCodec, x); len(v.Bytes()) > 7100 || !codec.StaysOnTypedPath(packedCodec, x) {
 		t.Errorf("the value has %d bytes, or is expanded to be decoded", len(v.Bytes()))
 	}
 }

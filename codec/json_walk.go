@@ -15,7 +15,7 @@ func (JSON) Strings(data []byte) iter.Seq2[Span, string] {
 	}
 }
 
-func walkStrings(data []byte, i, left int, yield func(Span, string) bool) int {
+func walkStrings(data []byte, i, depthLeft int, yield func(Span, string) bool) int {
 	if i >= len(data) {
 		return -1
 	}
@@ -27,11 +27,11 @@ func walkStrings(data []byte, i, left int, yield func(Span, string) bool) int {
 		}
 		return end
 	case '{':
-		return jsontext.WalkObject(data, i, left, func(_ []byte, i int) int { return walkStrings(data, i, left-1, yield) })
+		return jsontext.WalkObject(data, i, depthLeft, func(_ []byte, i int) int { return walkStrings(data, i, depthLeft-1, yield) })
 	case '[':
-		return jsontext.WalkArray(data, i, left, func(_, i int) int { return walkStrings(data, i, left-1, yield) })
+		return jsontext.WalkArray(data, i, depthLeft, func(_, i int) int { return walkStrings(data, i, depthLeft-1, yield) })
 	}
-	return jsontext.SkipValue(data, i, left)
+	return jsontext.SkipValue(data, i, depthLeft)
 }
 
 // Members calls f for each member of the object in data, in order, with the decoded key and the

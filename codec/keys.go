@@ -49,7 +49,9 @@ func keyError(key any) error {
 // parseCBORKey decodes the key at i of well-formed data, and also returns the index after it. It rejects a container
 // or an array without expanding it.
 func parseCBORKey(data []byte, i int) (key any, end int, err error) {
-	if kind, _ := cborext.KindOf(data[i:]); kind == cborext.KindArray || kind == cborext.Other && isCBORContainer(data, i) {
+	kind, _ := cborext.KindOf(data[i:])
+	isContainer := kind == cborext.Other && isCBORContainer(data, i)
+	if kind == cborext.KindArray || isContainer {
 		return nil, 0, errMapKey
 	}
 	p := cborParser{data: data}

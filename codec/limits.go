@@ -47,7 +47,8 @@ func jsonTooDeep(data []byte) bool {
 	for i := 0; i < len(data); i++ {
 		switch data[i] {
 		case '[', '{':
-			if depth++; depth > MaxDepth {
+			depth++
+			if depth > MaxDepth {
 				return true
 			}
 		case ']', '}':

@@ -64,7 +64,10 @@ func isExact(text []byte, f float64) bool {
 		return bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', precision, 64)))
 	}
 	// The shortest text of a power of two is not always the nearest one of its length.
-	return printsAs(-1) || len(digits) <= maxFloatDigits && printsAs(len(digits)-1)
+	if printsAs(-1) {
+		return true
+	}
+	return len(digits) <= maxFloatDigits && printsAs(len(digits)-1)
 }
 
 // significant returns the digits of a number without the zeros around them.
@@ -153,9 +156,11 @@ func appendShortest(dst []byte, f float64, bits int) []byte {
 	abs := math.Abs(f)
 	small, large := abs < 1e-6, abs >= 1e21
 	if bits == 32 {
-		small, large = float32(abs) < 1e-6, float32(abs) >= 1e21
+		small = float32(abs) < 1e-6
+		large = float32(abs) >= 1e21
 	}
-	if abs == 0 || !small && !large {
+	needsExponent := abs != 0 && (small || large)
+	if !needsExponent {
 		return strconv.AppendFloat(dst, f, 'f', -1, bits)
 	}
 	dst = strconv.AppendFloat(dst, f, 'e', -1, bits)

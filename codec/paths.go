@@ -66,7 +66,8 @@ func (t *pathTree) link() {
 	})
 	for _, n := range order {
 		parent := &t.nodes[t.nodes[n].parent]
-		t.nodes[n].sibling, parent.child = parent.child, n
+		t.nodes[n].sibling = parent.child
+		parent.child = n
 	}
 }
 
@@ -150,7 +151,8 @@ func (t *pathTree) all(nodes []int, ok bool) []Span {
 // arrayIndex reads a step as a decimal index without leading zeros. It returns -1 for
 // other steps.
 func arrayIndex(step string) int {
-	if step == "" || step[0] == '0' && step != "0" || !jsontext.IsDigit(step[0]) {
+	hasLeadingZero := len(step) > 1 && step[0] == '0'
+	if step == "" || hasLeadingZero || !jsontext.IsDigit(step[0]) {
 		return -1
 	}
 	n, err := strconv.Atoi(step)

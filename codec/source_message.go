@@ -13,7 +13,9 @@ func (b *sourceBuilder) addMessage(s *source) bool {
 	case kind == protohook.Opaque:
 		s.check = func(v reflect.Value) error { return protohook.Unsupported(v.Type()) }
 	case kind == protohook.Partial:
-		s.form, s.check, s.keepKind = formStruct, checkNoExtensions, true
+		s.form = formStruct
+		s.check = checkNoExtensions
+		s.keepKind = true
 		b.addFields(s)
 	case kind != protohook.Adapted:
 		return false
@@ -43,7 +45,8 @@ func (b *sourceBuilder) addMessageFields(s *source) {
 		}
 		return
 	}
-	s.form, s.keepKind = formStruct, true
+	s.form = formStruct
+	s.keepKind = true
 	for _, f := range layout {
 		part := b.messagePart(f.Type, f.Enum)
 		part.nilIsEmpty = !f.Nullable
@@ -63,7 +66,8 @@ func (b *sourceBuilder) messagePart(t reflect.Type, enum *protohook.Enum) *sourc
 		return b.of(t)
 	case formInt:
 		if enum != nil {
-			s.form, s.enum = formEnum, enum
+			s.form = formEnum
+			s.enum = enum
 		}
 	case formPointer:
 		s.elem = b.messagePart(t.Elem(), enum)

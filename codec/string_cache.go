@@ -16,7 +16,7 @@ var stringCaches = sync.Pool{New: func() any { return new(stringCache) }}
 // newStringCache returns a cache for decoding a t, or nil if it would not pay. The caller must
 // release it.
 func newStringCache(t *target) *stringCache {
-	if !t.rows {
+	if !t.hasRows {
 		return nil
 	}
 	return stringCaches.Get().(*stringCache) //nolint:forcetypeassert // the pool holds nothing else

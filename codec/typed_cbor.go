@@ -11,35 +11,35 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// fastCBORDecoder is the fast path for CBOR.
-type fastCBORDecoder fastDecoder
+// typedCBORDecoder is the typed path for CBOR.
+type typedCBORDecoder typedDecoder
 
-// value sets v to the item at i, which may nest at most left levels.
-func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
-	switch t.fast {
+// value sets v to the item at i, which may nest at most depthLeft levels.
+func (d *typedCBORDecoder) value(t *target, i, depthLeft int, v reflect.Value) int {
+	switch t.typedForm {
 	case formNone:
-		return (*fastDecoder)(d).general(t, i, left, v)
+		return (*typedDecoder)(d).general(t, i, depthLeft, v)
 	case formAny:
-		return d.tree(i, left, v)
+		return d.tree(i, depthLeft, v)
 	case formFloat:
 		return d.float(t, i, v)
 	case formPointer, formSlice, formMap:
 		if i < len(d.data) && isCBORNull(d.data[i]) {
 			if t.inMessage {
-				return cborMalformed
+				return declined
 			}
 			v.SetZero()
 			return i + 1
 		}
-		if t.fast == formPointer {
+		if t.typedForm == formPointer {
 			if v.IsNil() {
 				v.Set(reflect.New(t.elem.typ))
 			}
-			return d.value(t.elem, i, left, v.Elem())
+			return d.value(t.elem, i, depthLeft, v.Elem())
 		}
 	}
 	if i >= len(d.data) {
-		return cborMalformed
+		return declined
 	}
 	first := d.data[i]
 	major, n, short := cborhead.Short(first)
@@ -50,7 +50,8 @@ func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
 	}
 	switch major {
 	case cborhead.Uint, cborhead.NegInt:
-		if (t.fast == formInt || t.fast == formUint || t.fast == formEnum) && setInteger(v, n, major == cborhead.NegInt) {
+		isInteger := t.typedForm == formInt || t.typedForm == formUint || t.typedForm == formEnum
+		if isInteger && setInteger(v, n, major == cborhead.NegInt) {
 			return i
 		}
 	case cborhead.Bytes, cborhead.Text:
@@ -58,67 +59,69 @@ func (d *fastCBORDecoder) value(t *target, i, left int, v reflect.Value) int {
 			return i + int(n)
 		}
 	case cborhead.Array:
-		return d.elements(t, i, n, left, v)
+		return d.elements(t, i, n, depthLeft, v)
 	case cborhead.Map:
-		return d.object(t, i, n, left, v)
+		return d.object(t, i, n, depthLeft, v)
 	case cborhead.Tag:
 		return d.time(t, i, n, v)
 	case cborhead.Simple:
-		if t.fast == formBool && (first == cborhead.True || first == cborhead.False) {
+		if t.typedForm == formBool && (first == cborhead.True || first == cborhead.False) {
 			v.SetBool(first == cborhead.True)
 			return i
 		}
 	}
-	return cborMalformed
+	return declined
 }
 
 // tree sets the any v to the item at i.
-func (d *fastCBORDecoder) tree(i, left int, v reflect.Value) int {
-	if skipCBOR(d.data, i, left) < 0 { // the parser does not validate
-		return cborMalformed
+func (d *typedCBORDecoder) tree(i, depthLeft int, v reflect.Value) int {
+	if skipCBOR(d.data, i, depthLeft) < 0 { // the parser does not validate
+		return declined
 	}
 	general := d.decoder
 	x, end, err := general.tree(i)
 	if err != nil {
-		return cborMalformed
+		return declined
 	}
 	setAny(v, x)
 	return end
 }
 
-func (d *fastCBORDecoder) float(t *target, i int, v reflect.Value) int {
+func (d *typedCBORDecoder) float(t *target, i int, v reflect.Value) int {
 	bits := t.floatBits()
 	f, end := readCBORFloat(d.data, i, bits)
-	if end < 0 || t.inMessage && bits == 32 && float64(float32(f)) != f && !math.IsNaN(f) { // mpregproto rounds the digits
-		return cborMalformed
+	// Package mpregproto has its own rule for rounding the digits of a float32.
+	needsRounding := t.inMessage && bits == 32 && float64(float32(f)) != f && !math.IsNaN(f)
+	if end < 0 || needsRounding {
+		return declined
 	}
 	v.SetFloat(f)
 	return end
 }
 
 // time sets v to the time whose text begins at i, after a tag.
-func (d *fastCBORDecoder) time(t *target, i int, tag uint64, v reflect.Value) int {
+func (d *typedCBORDecoder) time(t *target, i int, tag uint64, v reflect.Value) int {
 	major, n, i := cborhead.Read(d.data, i)
-	if t.fast != formTime || tag != tagTimeText || i < 0 || major != cborhead.Text || n > uint64(len(d.data)-i) {
-		return cborMalformed
+	if t.typedForm != formTime || tag != tagTimeText || i < 0 || major != cborhead.Text || n > uint64(len(d.data)-i) {
+		return declined
 	}
 	end := i + int(n)
 	if v.Addr().Interface().(*time.Time).UnmarshalText(d.data[i:end]) != nil { //nolint:forcetypeassert // guaranteed by formTime
-		return cborMalformed // the general path reports the error
+		return declined // the general path reports the error
 	}
 	return end
 }
 
 // setString sets v to a text or byte string and reports whether the type matches.
-func (d *fastCBORDecoder) setString(t *target, major byte, content []byte, v reflect.Value) bool {
+func (d *typedCBORDecoder) setString(t *target, major byte, content []byte, v reflect.Value) bool {
 	switch {
-	case t.fast == formString && major == cborhead.Text && cborext.ValidText(content):
+	case t.typedForm == formString && major == cborhead.Text && cborext.ValidText(content):
 		v.SetString(d.strings.text(content))
-	case t.fast == formEnum && major == cborhead.Text:
+	case t.typedForm == formEnum && major == cborhead.Text:
 		return t.setEnum(v, content)
 	case !t.bytes || major != cborhead.Bytes:
 		return false
-	case t.fast == formSlice:
+	case t.typedForm == formSlice:
 		t.setBytes(v, bulk.Clone(content))
 	case len(content) == v.Len():
 		copy(v.Bytes(), content)
@@ -139,7 +142,7 @@ func readCBORFloat(data []byte, i, bits int) (f float64, end int) {
 	case first == cborhead.Float64:
 		f = math.Float64frombits(n)
 		if bits == 32 && math.Abs(f) > math.MaxFloat32 && !math.IsInf(f, 0) {
-			return 0, cborMalformed
+			return 0, declined
 		}
 		return f, end
 	case first == cborhead.Float32:
@@ -149,25 +152,27 @@ func readCBORFloat(data []byte, i, bits int) (f float64, end int) {
 	case major == cborhead.Uint, major == cborhead.NegInt:
 		return integerToFloat(n, major == cborhead.NegInt), end
 	}
-	return 0, cborMalformed
+	return 0, declined
 }
 
 // object decodes the n pairs at i.
-func (d *fastCBORDecoder) object(t *target, i int, n uint64, left int, v reflect.Value) int {
-	switch {
-	case left == 0 || n > uint64(len(d.data)-i)/2 || n > maxCBORPairs:
-	case t.fast == formStruct:
-		return d.fields(t, i, int(n), left-1, v)
-	case t.fast == formMessage:
-		v.SetZero()
-		return d.fields(t.message, i, int(n), left-1, v)
-	case t.fast == formMap && v.IsNil(): // the general path adds to other maps
-		return d.entries(t, i, int(n), left-1, v)
+func (d *typedCBORDecoder) object(t *target, i int, n uint64, depthLeft int, v reflect.Value) int {
+	if depthLeft == 0 || n > uint64(len(d.data)-i)/2 || n > maxCBORPairs {
+		return declined
 	}
-	return cborMalformed
+	switch {
+	case t.typedForm == formStruct:
+		return d.fields(t, i, int(n), depthLeft-1, v)
+	case t.typedForm == formMessage:
+		v.SetZero()
+		return d.fields(t.message, i, int(n), depthLeft-1, v)
+	case t.typedForm == formMap && v.IsNil(): // the general path adds to other maps
+		return d.entries(t, i, int(n), depthLeft-1, v)
+	}
+	return declined
 }
 
-func (d *fastCBORDecoder) fields(t *target, i, n, left int, v reflect.Value) int {
+func (d *typedCBORDecoder) fields(t *target, i, n, depthLeft int, v reflect.Value) int {
 	var seen fieldSet
 	var ignored []byte // the last key that has no field
 	next := 0
@@ -178,37 +183,38 @@ func (d *fastCBORDecoder) fields(t *target, i, n, left int, v reflect.Value) int
 			f = t.order[next]
 			i += len(f.encodedKey)
 		} else if f, i = d.key(t, next, i); i < 0 {
-			return cborMalformed
+			return declined
 		}
-		end := cborMalformed
+		end := declined
 		switch {
 		case f == nil:
 			if bytes.Compare(ignored, d.data[key:i]) < 0 { // which rules out duplicates
 				ignored = d.data[key:i]
-				end = skipCBOR(d.data, i, left)
+				end = skipCBOR(d.data, i, depthLeft)
 			}
 		case seen.add(f.number):
 			next = f.position + 1
 			if f.direct {
-				end = d.value(f.target, i, left, f.of(v.Field(f.Index[0])))
+				end = d.value(f.target, i, depthLeft, f.of(v.Field(f.Index[0])))
 			}
 			if end < 0 {
-				end = (*fastDecoder)(d).otherField(f, i, left, v)
+				end = (*typedDecoder)(d).indirectField(f, i, depthLeft, v)
 			}
 		}
-		if i = end; i < 0 {
+		i = end
+		if i < 0 {
 			return i
 		}
 	}
 	if next == 0 && n > 0 {
-		return cborMalformed // the general path decides whether an object may match no field
+		return declined // the general path decides whether an object may match no field
 	}
 	return i
 }
 
 // key consumes the key at i, and returns its field. That is nil for a key that may be ignored. The fields before
 // next are unlikely.
-func (d *fastCBORDecoder) key(t *target, next, i int) (f *targetField, end int) {
+func (d *typedCBORDecoder) key(t *target, next, i int) (f *targetField, end int) {
 	const maxOmitted = 4 // skipping more fields is slower than a lookup
 	major, n, start := cborhead.Read(d.data, i)
 	for k, f := range t.order[next:] {
@@ -220,23 +226,24 @@ func (d *fastCBORDecoder) key(t *target, next, i int) (f *targetField, end int) 
 		}
 	}
 	if start < 0 || major != cborhead.Text || n > uint64(len(d.data)-start) || start-i != cborhead.Size(int(n)) {
-		return nil, cborMalformed
+		return nil, declined
 	}
-	if end = start + int(n); !cborext.ValidText(d.data[start:end]) {
-		return nil, cborMalformed
+	end = start + int(n)
+	if !cborext.ValidText(d.data[start:end]) {
+		return nil, declined
 	}
-	return t.fastField(d.data[start:end], end)
+	return t.lookUpField(d.data[start:end], end)
 }
 
 // elements decodes the n items at i into an array or a nil slice. Other slices take the general
 // path, which decodes into existing elements.
-func (d *fastCBORDecoder) elements(t *target, i int, n uint64, left int, v reflect.Value) int {
+func (d *typedCBORDecoder) elements(t *target, i int, n uint64, depthLeft int, v reflect.Value) int {
 	switch {
-	case left == 0 || t.bytes || n > uint64(len(d.data)-i) || n > maxCBORElements:
-		return cborMalformed
-	case t.fast == formArray && int(n) == v.Len():
-	case t.fast != formSlice || !v.IsNil():
-		return cborMalformed
+	case depthLeft == 0 || t.bytes || n > uint64(len(d.data)-i) || n > maxCBORElements:
+		return declined
+	case t.typedForm == formArray && int(n) == v.Len():
+	case t.typedForm != formSlice || !v.IsNil():
+		return declined
 	default:
 		t.makeSlice(v, int(n))
 	}
@@ -244,14 +251,14 @@ func (d *fastCBORDecoder) elements(t *target, i int, n uint64, left int, v refle
 		return t.numbers.decodeCBOR(d.data, i, v)
 	}
 	for k := range int(n) {
-		if i = d.value(t.elem, i, left-1, v.Index(k)); i < 0 {
+		if i = d.value(t.elem, i, depthLeft-1, v.Index(k)); i < 0 {
 			return i
 		}
 	}
 	return i
 }
 
-func (d *fastCBORDecoder) entries(t *target, i, n, left int, v reflect.Value) int {
+func (d *typedCBORDecoder) entries(t *target, i, n, depthLeft int, v reflect.Value) int {
 	if n == 0 {
 		v.Set(reflect.MakeMap(t.typ))
 		return i
@@ -261,8 +268,8 @@ func (d *fastCBORDecoder) entries(t *target, i, n, left int, v reflect.Value) in
 		if i = d.mapKey(t.key, i, b.key); i < 0 {
 			return i
 		}
-		if i = d.value(t.elem, i, left, b.elem); i < 0 || !b.add() {
-			return cborMalformed
+		if i = d.value(t.elem, i, depthLeft, b.elem); i < 0 || !b.add() {
+			return declined
 		}
 	}
 	v.Set(b.result)
@@ -270,13 +277,13 @@ func (d *fastCBORDecoder) entries(t *target, i, n, left int, v reflect.Value) in
 }
 
 // mapKey sets v to the key at i. Messages, and values that were JSON, have text for every key.
-func (d *fastCBORDecoder) mapKey(t *target, i int, v reflect.Value) int {
-	if end := d.value(t, i, 0, v); end >= 0 || t.fast == formString {
+func (d *typedCBORDecoder) mapKey(t *target, i int, v reflect.Value) int {
+	if end := d.value(t, i, 0, v); end >= 0 || t.typedForm == formString {
 		return end
 	}
 	major, n, i := cborhead.Read(d.data, i)
 	if i < 0 || major != cborhead.Text || n > uint64(len(d.data)-i) || !t.setKey(v, d.data[i:i+int(n)]) {
-		return cborMalformed
+		return declined
 	}
 	return i + int(n)
 }

@@ -32,7 +32,7 @@ var numericSlices = []any{
 func TestPayloadsStayOnFastPath(t *testing.T) {
 	for _, c := range codecs {
 		for _, v := range append([]any{sampleOrder, plainOrder{}, []plainOrder{sampleOrder}, order{}}, numericSlices...) {
-			if !codec.StaysOnFastPath(c, v) {
+			if !codec.StaysOnTypedPath(c, v) {
 				t.Errorf("%s: %T takes the general path", c.Name(), v)
 			}
 			got := reflect.New(reflect.TypeOf(v))

@@ -23,24 +23,25 @@ const (
 	itemFloat           // CBOR: f
 	itemBig             // CBOR: a bignum
 	itemNumber          // JSON: any number, as text
-	itemText            //
-	itemBytes           // CBOR
-	itemList            //
-	itemMap             //
+	itemText
+	itemBytes // CBOR
+	itemList
+	itemMap
 )
 
-// item is the parsed head of an encoded value.
+// item is the parsed head of an encoded value. For a scalar, from <= start <= end. The end of a list or an object is
+// known only after a [cursor] has passed over it.
 type item struct {
-	kind  itemKind
-	json  bool // JSON text includes its quotes
-	neg   bool
-	n     uint64 // the number, or in CBOR the count of a list or an object
-	f     float64
-	tag   uint64 // in CBOR: the last tag, or noTag
-	from  int    // where the item begins, with its tags
-	start int    // where its content begins: after the head in CBOR, after the bracket in JSON
-	end   int    // the index after it; 0 for lists and objects
-	err   error  // set by scalar if the type matches but the value is invalid
+	kind   itemKind
+	inJSON bool // JSON text includes its quotes
+	neg    bool
+	n      uint64 // the number, or in CBOR the count of a list or an object
+	f      float64
+	tag    uint64 // in CBOR: the last tag, or noTag
+	from   int    // where the item begins, with its tags
+	start  int    // where its content begins: after the head in CBOR, after the bracket in JSON
+	end    int    // the index after it; 0 for lists and objects
+	err    error  // set by scalar if the type matches but the value is invalid
 }
 
 const noTag = math.MaxUint64
@@ -52,19 +53,19 @@ func (d *decoder) item(i int) item {
 	}
 	switch d.data[i] {
 	case '"':
-		return item{json: true, kind: itemText, from: i, start: i, end: jsontext.SkipString(d.data, i)}
+		return item{inJSON: true, kind: itemText, from: i, start: i, end: jsontext.SkipString(d.data, i)}
 	case '{':
-		return item{json: true, kind: itemMap, from: i, start: i + 1}
+		return item{inJSON: true, kind: itemMap, from: i, start: i + 1}
 	case '[':
-		return item{json: true, kind: itemList, from: i, start: i + 1}
+		return item{inJSON: true, kind: itemList, from: i, start: i + 1}
 	case 't':
-		return item{json: true, kind: itemBool, n: 1, from: i, start: i, end: i + len("true")}
+		return item{inJSON: true, kind: itemBool, n: 1, from: i, start: i, end: i + len("true")}
 	case 'f':
-		return item{json: true, kind: itemBool, from: i, start: i, end: i + len("false")}
+		return item{inJSON: true, kind: itemBool, from: i, start: i, end: i + len("false")}
 	case 'n':
-		return item{json: true, kind: itemNull, from: i, start: i, end: i + len("null")}
+		return item{inJSON: true, kind: itemNull, from: i, start: i, end: i + len("null")}
 	}
-	return item{json: true, kind: itemNumber, from: i, start: i, end: jsontext.SkipNumber(d.data, i)}
+	return item{inJSON: true, kind: itemNumber, from: i, start: i, end: jsontext.SkipNumber(d.data, i)}
 }
 
 func cborItem(data []byte, i int) item {
@@ -75,14 +76,18 @@ func cborItem(data []byte, i int) item {
 		i = next
 		major, n, next = cborhead.Read(data, i)
 	}
-	it.n, it.start, it.end = n, next, next
+	it.n = n
+	it.start = next
+	it.end = next
 	switch major {
 	case cborhead.Uint:
 		it.kind = itemInt
 	case cborhead.NegInt:
-		it.kind, it.neg = itemInt, true
+		it.kind = itemInt
+		it.neg = true
 	case cborhead.Bytes, cborhead.Text:
-		it.kind, it.end = itemText, next+int(n)
+		it.kind = itemText
+		it.end = next + int(n)
 		if major == cborhead.Bytes {
 			it.kind = itemBytes
 			if it.tag == tagPosBignum || it.tag == tagNegBignum {
@@ -90,18 +95,22 @@ func cborItem(data []byte, i int) item {
 			}
 		}
 	case cborhead.Array:
-		it.kind, it.end = itemList, 0
+		it.kind = itemList
+		it.end = 0
 	case cborhead.Map:
-		it.kind, it.end = itemMap, 0
+		it.kind = itemMap
+		it.end = 0
 	default:
-		switch x := simple(data[i], n).(type) {
+		switch x := simpleValue(data[i], n).(type) {
 		case bool:
-			it.kind, it.n = itemBool, 0
+			it.kind = itemBool
+			it.n = 0
 			if x {
 				it.n = 1
 			}
 		case float64:
-			it.kind, it.f = itemFloat, x
+			it.kind = itemFloat
+			it.f = x
 		default:
 			it.kind = itemNull
 		}
@@ -111,7 +120,7 @@ func cborItem(data []byte, i int) item {
 
 // text returns the content of a string.
 func (it *item) text(data []byte) string {
-	if it.json {
+	if it.inJSON {
 		return jsontext.Unquote(data[it.start:it.end])
 	}
 	return bulk.String(data[it.start:it.end])
@@ -144,7 +153,8 @@ func (it *item) integer(data []byte) (n uint64, neg, ok bool) {
 		return n, false, ok
 	case itemNumber:
 		text := data[it.start:it.end]
-		if neg = text[0] == '-'; neg {
+		neg = text[0] == '-'
+		if neg {
 			text = text[1:]
 		}
 		n, err := strconv.ParseUint(string(text), 10, 64)

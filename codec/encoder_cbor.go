@@ -50,9 +50,13 @@ func appendCBORInt(dst []byte, n int64) []byte {
 // appendCBORBig appends n as an integer if it fits, and otherwise as a bignum (RFC
 // 8949, section 3.4.3). Both forms write a negative n as -1-n.
 func appendCBORBig(dst []byte, n *big.Int) []byte {
-	major, tag, abs := cborhead.Uint, uint64(tagPosBignum), n
+	major := cborhead.Uint
+	tag := uint64(tagPosBignum)
+	abs := n
 	if n.Sign() < 0 {
-		major, tag, abs = cborhead.NegInt, tagNegBignum, new(big.Int).Not(n)
+		major = cborhead.NegInt
+		tag = tagNegBignum
+		abs = new(big.Int).Not(n)
 	}
 	if abs.IsUint64() {
 		return cborhead.Append(dst, major, abs.Uint64())

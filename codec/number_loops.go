@@ -63,9 +63,11 @@ func toInteger[T integer](n uint64, neg bool) (x T, ok bool) {
 type intLoops[T integer] struct{}
 
 func (intLoops[T]) appendCBOR(dst []byte, v reflect.Value) []byte {
-	s, start := sliceOf[T](v), len(dst)
+	s := sliceOf[T](v)
+	start := len(dst)
 	for k, x := range s {
-		if dst = reserve(dst, start, k, len(s)); x < 0 {
+		dst = reserve(dst, start, k, len(s))
+		if x < 0 {
 			dst = cborhead.Append(dst, cborhead.NegInt, uint64(^x))
 		} else {
 			dst = cborhead.Append(dst, cborhead.Uint, uint64(x))
@@ -82,13 +84,15 @@ func (intLoops[T]) decodeCBOR(data []byte, i int, v reflect.Value) int {
 		if next < 0 || major > cborhead.NegInt || !ok {
 			return -1
 		}
-		s[k], i = x, next
+		s[k] = x
+		i = next
 	}
 	return i
 }
 
 func (intLoops[T]) appendJSON(dst []byte, v reflect.Value, _ bool) (out []byte, ok bool) {
-	s, start := sliceOf[T](v), len(dst)
+	s := sliceOf[T](v)
+	start := len(dst)
 	for k, x := range s {
 		if k > 0 {
 			dst = append(reserve(dst, start, k, len(s)), ',')
@@ -115,7 +119,8 @@ func (intLoops[T]) decodeJSON(data []byte, i int, v reflect.Value) int {
 		if end < 0 || !ok {
 			return -1
 		}
-		s[k], i = x, end
+		s[k] = x
+		i = end
 	}
 	return i
 }
@@ -129,7 +134,8 @@ const (
 )
 
 func (l floatLoops[T]) appendCBOR(dst []byte, v reflect.Value) []byte {
-	s, start := sliceOf[T](v), len(dst)
+	s := sliceOf[T](v)
+	start := len(dst)
 	size := len(s) * (1 + l.bits/8)
 	dst = bulk.Grow(dst, size)[:start+size]
 	out := dst[start:]
@@ -165,14 +171,16 @@ func (l floatLoops[T]) decodeCBOR(data []byte, i int, v reflect.Value) int {
 			if end < 0 {
 				return -1
 			}
-			s[k], i = T(f), end
+			s[k] = T(f)
+			i = end
 		}
 	}
 	return i
 }
 
 func (l floatLoops[T]) appendJSON(dst []byte, v reflect.Value, keepKind bool) (out []byte, ok bool) {
-	s, start := sliceOf[T](v), len(dst)
+	s := sliceOf[T](v)
+	start := len(dst)
 	for k, f := range s {
 		if k > 0 {
 			dst = append(reserve(dst, start, k, len(s)), ',')
@@ -196,7 +204,8 @@ func (l floatLoops[T]) decodeJSON(data []byte, i int, v reflect.Value) int {
 		if end < 0 {
 			return -1
 		}
-		s[k], i = T(f), end
+		s[k] = T(f)
+		i = end
 	}
 	return i
 }

@@ -8,27 +8,28 @@ import (
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
-// fastPlan is the part of a target that only the fast path uses.
-type fastPlan struct {
-	fast      form           // how the fast path decodes the type; formNone if it leaves it to the general path
-	methods   bool           // decoding may call an unmarshal method
-	rows      bool           // it contains a list or a map of structs or of further containers
-	container bool           // isContainer, once the target is complete
-	order     []*targetField // the fields of a struct, in the order in which they are written
-	message   *target        // of a protobuf message with a layout: its struct
+// typedPlan is the part of a target that only the typed path uses.
+type typedPlan struct {
+	typedForm    form           // how the typed path decodes the type; formNone if it leaves it to the general path
+	callsMethods bool           // decoding may call an unmarshal method
+	hasRows      bool           // it contains a list or a map of structs or of further containers
+	container    bool           // isContainer, once the target is complete
+	order        []*targetField // the fields of a struct, in the order in which they are written
+	message      *target        // the struct of a protobuf message that has a layout
 
 	inMessage  bool // it is part of a protobuf message, and follows the rules of package mpregproto
 	emptyIsNil bool // an empty slice stays nil, as in a field of a message that has no presence
 	enum       *protohook.Enum
 }
 
-// fastField is the part of a targetField that only the fast path uses.
-type fastField struct {
-	encodedKey  string       // in JSON, with its colon
+// typedField is the part of a targetField that only the typed path uses. For the field f of a struct t,
+// t.fields[f.number] and t.order[f.position] are both f.
+type typedField struct {
+	encodedKey  string       // the key as it is written; in JSON, with its colon
 	number      int          // its index in fields
 	position    int          // its index in order
 	direct      bool         // its target decodes it, and it is not behind a pointer or in a oneof
-	wrapper     reflect.Type // of a member of a oneof
+	wrapper     reflect.Type // the type that wraps a member of a oneof
 	nullIsValue bool
 }
 
@@ -41,9 +42,9 @@ func (f *targetField) of(v reflect.Value) reflect.Value {
 }
 
 func (t *target) isContainer() bool {
-	switch t.fast {
+	switch t.typedForm {
 	case formPointer:
-		return t.elem.fast != formPointer && t.elem.isContainer()
+		return t.elem.typedForm != formPointer && t.elem.isContainer()
 	case formSlice:
 		return !t.bytes
 	case formArray, formMap, formStruct, formMessage:
@@ -52,30 +53,37 @@ func (t *target) isContainer() bool {
 	return false
 }
 
-// planFast completes t, whose parts have been built.
-func (b *targetBuilder) planFast(t *target) {
-	t.fast, t.methods, t.rows = t.form, false, false
+// planTyped completes t, whose parts have been built.
+func (b *targetBuilder) planTyped(t *target) {
+	t.typedForm = t.form
+	t.callsMethods = false
+	t.hasRows = false
 	switch t.form {
 	case formBool, formInt, formUint, formFloat, formString, formTime, formAny:
 	case formDuration:
-		t.fast = formInt
+		t.typedForm = formInt
 	case formPointer, formSlice, formArray, formMap:
-		t.methods = t.elem.methods
-		t.rows = t.elem.rows || t.form != formPointer && t.elem.isContainer()
+		t.callsMethods = t.elem.callsMethods
+		isTable := t.form != formPointer && t.elem.isContainer()
+		t.hasRows = t.elem.hasRows || isTable
 		// A pointer may point to itself, and so would never consume input.
-		if t.form == formPointer && t.elem.form == formPointer || t.form == formMap && !t.key.isFastKey() {
-			t.fast, t.methods = formNone, true
+		mayLoop := t.form == formPointer && t.elem.form == formPointer
+		hasSlowKeys := t.form == formMap && !t.key.isTypedKey()
+		if mayLoop || hasSlowKeys {
+			t.typedForm = formNone
+			t.callsMethods = true
 		}
 	case formStruct:
 		b.planFields(t)
 	case formValue, formNumber, formBig:
-		t.fast = formNone
+		t.typedForm = formNone
 	default:
-		t.fast, t.methods = formNone, true
+		t.typedForm = formNone
+		t.callsMethods = true
 	}
 }
 
-func (t *target) isFastKey() bool {
+func (t *target) isTypedKey() bool {
 	return t.form == formString || t.form == formInt || t.form == formUint || t.form == formBool
 }
 
@@ -83,9 +91,9 @@ func (b *targetBuilder) planFields(t *target) {
 	for n := range t.fields {
 		f := &t.fields[n]
 		f.number, f.encodedKey = n, encodeKey(&f.Field, b.inCBOR)
-		f.direct = f.fast != formNone && !f.Quoted && !f.ByPointer && !f.ReadOnly && f.wrapper == nil
-		t.methods = t.methods || f.methods
-		t.rows = t.rows || f.rows
+		f.direct = f.typedForm != formNone && !f.Quoted && !f.ByPointer && !f.ReadOnly && f.wrapper == nil
+		t.callsMethods = t.callsMethods || f.callsMethods
+		t.hasRows = t.hasRows || f.hasRows
 		t.order = append(t.order, f)
 	}
 	if b.inCBOR {
@@ -94,19 +102,21 @@ func (b *targetBuilder) planFields(t *target) {
 	for position, f := range t.order {
 		f.position = position
 	}
-	if len(t.fields) > maxFastFields || b.inCBOR && t.list != nil {
-		t.fast = formNone
+	arrivesAsList := b.inCBOR && t.listFields != nil
+	if len(t.fields) > maxTypedFields || arrivesAsList {
+		t.typedForm = formNone
 	}
 }
 
-// planMessage lets the fast path decode a protobuf message as a struct, if it has a layout.
+// planMessage lets the typed path decode a protobuf message as a struct, if it has a layout.
 func (b *targetBuilder) planMessage(t *target) {
-	t.methods = false // decoding replaces a message
+	t.callsMethods = false // decoding replaces a message
 	layout, ok := messageLayout(t.typ, b.inCBOR)
-	if !ok || len(layout) > maxFastFields {
+	if !ok || len(layout) > maxTypedFields {
 		return
 	}
-	t.fast, t.rows = formMessage, true
+	t.typedForm = formMessage
+	t.hasRows = true
 	t.message = &target{typ: t.typ, form: formStruct, byKey: make(map[string]int)}
 	t.message.inMessage = true
 	for n, f := range layout {
@@ -114,13 +124,15 @@ func (b *targetBuilder) planMessage(t *target) {
 	}
 	for n, f := range layout {
 		field := targetField{Field: Field{Key: f.Name}, target: b.messagePart(f.Type, f.Enum)}
-		field.Index, field.wrapper, field.nullIsValue = []int{f.Index}, f.Wrapper, f.NullIsValue
+		field.Index = []int{f.Index}
+		field.wrapper = f.Wrapper
+		field.nullIsValue = f.NullIsValue
 		field.emptyIsNil = f.Wrapper == nil && !f.Nullable
 		t.message.fields = append(t.message.fields, field)
 		t.message.byKey[f.Name] = n
 	}
 	b.planFields(t.message)
-	t.rows = t.message.rows
+	t.hasRows = t.message.hasRows
 }
 
 // messagePart returns the target of a field of a message, or of a part of one.
@@ -132,10 +144,11 @@ func (b *targetBuilder) messagePart(typ reflect.Type, enum *protohook.Enum) *tar
 	case formPointer, formSlice, formMap:
 		b.setParts(t, b.messagePart(typ.Elem(), enum))
 	}
-	b.planFast(t)
+	b.planTyped(t)
 	t.inMessage = true
 	if t.form == formInt && enum != nil {
-		t.fast, t.enum = formEnum, enum
+		t.typedForm = formEnum
+		t.enum = enum
 	}
 	return t
 }

@@ -7,21 +7,25 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// fastDecoder is the state of the fast path, which validates and decodes the usual forms of values in one pass. The
+// typedDecoder is the state of the typed path, which validates and decodes the common forms of values in one pass. The
 // general path scans the data twice. Their results are identical.
 //
-// The fast path hands a part that it does not handle to the general path. It reports no errors: its methods return
+// The typed path hands a part that it does not handle to the general path. It reports no errors: its methods return
 // the index after the consumed input, or a negative number if the general path must decode the whole value again.
-type fastDecoder struct {
+type typedDecoder struct {
 	decoder
-	strings *stringCache
-	packed  bool // the JSON may have blocks
-	scalar  bool // the destination is a scalar, which is not set if there is trailing data
+	strings      *stringCache
+	packed       bool // the JSON may have blocks
+	rootIsScalar bool // the destination is a scalar, which is not set if there is trailing data
 }
 
-// decodeFast decodes all of data, as e would write it, into the variable that dst points to, and reports whether it could. If not, the
+// declined takes the place of an index when the typed path gives up. The input may well be valid. Scanners return other
+// negative numbers for malformed input, so callers test for any.
+const declined = -1
+
+// decodeTyped decodes all of data, as e would write it, into the variable that dst points to, and reports whether it could. If not, the
 // parts of the variable that it has changed hold values from the data.
-func decodeFast(data []byte, dst any, e encoder, mode decodeMode) bool {
+func decodeTyped(data []byte, dst any, e encoder, mode decodeMode) bool {
 	inCBOR := e.inCBOR
 	p := reflect.ValueOf(dst)
 	if p.Kind() != reflect.Pointer || p.IsNil() {
@@ -30,11 +34,11 @@ func decodeFast(data []byte, dst any, e encoder, mode decodeMode) bool {
 	var t *target
 	switch dst.(type) { // skip the cache lookup for the most common types
 	case *int:
-		t = fastInt
+		t = intTarget
 	case *float64:
-		t = fastFloat
+		t = floatTarget
 	case *string:
-		t = fastString
+		t = stringTarget
 	case *any, *[]any, *map[string]any, *Value:
 		return false // these need no reflection
 	default:
@@ -42,10 +46,11 @@ func decodeFast(data []byte, dst any, e encoder, mode decodeMode) bool {
 	}
 	v := p.Elem()
 	// An unmarshal method may add to its receiver, so a second attempt needs the variable as it was.
-	if t.fast == formNone || t.methods && !v.IsZero() {
+	cannotRestart := t.callsMethods && !v.IsZero()
+	if t.typedForm == formNone || cannotRestart {
 		return false
 	}
-	var d fastDecoder // a literal would be built elsewhere and copied
+	var d typedDecoder // a literal would be built elsewhere and copied
 	d.data = data
 	d.inCBOR = inCBOR
 	d.packed = e.packs
@@ -53,81 +58,81 @@ func decodeFast(data []byte, dst any, e encoder, mode decodeMode) bool {
 	d.strings = newStringCache(t)
 	var end int
 	if inCBOR {
-		end = (*fastCBORDecoder)(&d).value(t, 0, MaxDepth, v)
+		end = (*typedCBORDecoder)(&d).value(t, 0, MaxDepth, v)
 	} else {
-		d.scalar = !t.container
-		end = (*fastJSONDecoder)(&d).value(t, jsontext.SkipSpace(data, 0), MaxDepth, v)
+		d.rootIsScalar = !t.container
+		end = (*typedJSONDecoder)(&d).value(t, jsontext.SkipSpace(data, 0), MaxDepth, v)
 		if end >= 0 {
 			end = jsontext.SkipSpace(data, end)
 		}
 	}
 	d.strings.release()
-	if end != len(data) && t.methods {
+	if end != len(data) && t.callsMethods {
 		v.SetZero()
 	}
 	return end == len(data)
 }
 
 var (
-	fastInt    = &target{typ: reflect.TypeFor[int](), form: formInt, fastPlan: fastPlan{fast: formInt}}
-	fastFloat  = &target{typ: reflect.TypeFor[float64](), form: formFloat, fastPlan: fastPlan{fast: formFloat}}
-	fastString = &target{typ: reflect.TypeFor[string](), form: formString, fastPlan: fastPlan{fast: formString}}
+	intTarget    = &target{typ: reflect.TypeFor[int](), form: formInt, typedPlan: typedPlan{typedForm: formInt}}
+	floatTarget  = &target{typ: reflect.TypeFor[float64](), form: formFloat, typedPlan: typedPlan{typedForm: formFloat}}
+	stringTarget = &target{typ: reflect.TypeFor[string](), form: formString, typedPlan: typedPlan{typedForm: formString}}
 )
 
-// value sets v to the item at i, which may nest at most left levels.
-func (d *fastDecoder) value(t *target, i, left int, v reflect.Value) int {
+// value sets v to the item at i, which may nest at most depthLeft levels.
+func (d *typedDecoder) value(t *target, i, depthLeft int, v reflect.Value) int {
 	if d.inCBOR {
-		return (*fastCBORDecoder)(d).value(t, i, left, v)
+		return (*typedCBORDecoder)(d).value(t, i, depthLeft, v)
 	}
-	return (*fastJSONDecoder)(d).value(t, i, left, v)
+	return (*typedJSONDecoder)(d).value(t, i, depthLeft, v)
 }
 
 // general decodes the item at i on the general path.
-func (d *fastDecoder) general(t *target, i, left int, v reflect.Value) int {
-	if t.inMessage || d.validate(i, left) < 0 {
-		return -1
+func (d *typedDecoder) general(t *target, i, depthLeft int, v reflect.Value) int {
+	if t.inMessage || d.validate(i, depthLeft) < 0 {
+		return declined
 	}
 	general := d.decoder // a copy, so that d stays on the stack
 	end, err := general.element(t, i, v)
 	if err != nil {
-		return -1
+		return declined
 	}
 	return end
 }
 
 // validate returns the index after the item at i, or a negative number if any caller may reject it.
-func (d *fastDecoder) validate(i, left int) int {
+func (d *typedDecoder) validate(i, depthLeft int) int {
 	if d.inCBOR {
-		return skipCBOR(d.data, i, left)
+		return skipCBOR(d.data, i, depthLeft)
 	}
-	end := jsontext.SkipValue(d.data, i, left)
+	end := jsontext.SkipValue(d.data, i, depthLeft)
 	if end < 0 || jsonLongInt(d.data[i:end]) || jsontext.InvalidUnicode(d.data[i:end]) != "" {
-		return -1
+		return declined
 	}
 	return end
 }
 
-// otherField decodes a field of the struct v that is not direct, or whose direct decoding has failed.
-func (d *fastDecoder) otherField(f *targetField, i, left int, v reflect.Value) int {
+// indirectField decodes a field of the struct v that is not direct, or whose direct decoding has failed.
+func (d *typedDecoder) indirectField(f *targetField, i, depthLeft int, v reflect.Value) int {
 	switch {
 	case i >= len(d.data):
-		return -1
+		return declined
 	case f.inMessage:
-		return d.messageField(f, i, left, v)
+		return d.messageField(f, i, depthLeft, v)
 	case f.direct && (f.form == formAny || d.opensContainer(i)): // a retry on each level would take quadratic time
-		return -1
-	case d.validate(i, left) < 0:
-		return -1
+		return declined
+	case d.validate(i, depthLeft) < 0:
+		return declined
 	}
 	general := d.decoder
 	end, err := general.field(f, i, v)
 	if err != nil {
-		return -1
+		return declined
 	}
 	return end
 }
 
-func (d *fastDecoder) opensContainer(i int) bool {
+func (d *typedDecoder) opensContainer(i int) bool {
 	c := d.data[i]
 	if d.inCBOR {
 		return cborhead.Major(c) == cborhead.Array || cborhead.Major(c) == cborhead.Map
@@ -135,45 +140,45 @@ func (d *fastDecoder) opensContainer(i int) bool {
 	return c == '[' || c == '{'
 }
 
-// null returns the index after the null at i, or -1.
-func (d *fastDecoder) null(i int) int {
+// null returns the index after the null at i, or declined.
+func (d *typedDecoder) null(i int) int {
 	switch {
 	case !d.inCBOR:
 		return jsontext.SkipWord(d.data, i, "null")
 	case isCBORNull(d.data[i]):
 		return i + 1
 	}
-	return -1
+	return declined
 }
 
-// messageField is otherField for a protobuf message: it decodes null, and the members of oneofs.
-func (d *fastDecoder) messageField(f *targetField, i, left int, message reflect.Value) int {
+// messageField is indirectField for a protobuf message: it decodes null, and the members of oneofs.
+func (d *typedDecoder) messageField(f *targetField, i, depthLeft int, message reflect.Value) int {
 	if end := d.null(i); end >= 0 && !f.nullIsValue {
 		return end
 	}
 	oneof := message.Field(f.Index[0])
 	if f.wrapper == nil || !oneof.IsNil() {
-		return -1
+		return declined
 	}
 	wrapper := reflect.New(f.wrapper.Elem())
 	oneof.Set(wrapper)
-	return d.value(f.target, i, left, wrapper.Elem().Field(0))
+	return d.value(f.target, i, depthLeft, wrapper.Elem().Field(0))
 }
 
 func hasPrefixAt(data []byte, i int, prefix string) bool {
 	return len(data)-i >= len(prefix) && string(data[i:i+len(prefix)]) == prefix
 }
 
-// fastField returns the field for a key, or nil if there is none, and the index i of its value. That is -1 for
+// lookUpField returns the field for a key, or nil if there is none, and the index i of its value. That is declined for
 // a key of a message that only package mpregproto can judge.
-func (t *target) fastField(key []byte, i int) (*targetField, int) {
+func (t *target) lookUpField(key []byte, i int) (*targetField, int) {
 	n, ok := t.byKey[string(key)]
 	switch {
 	case ok:
 	case t.inMessage:
-		return nil, -1
+		return nil, declined
 	default:
-		if n = t.field(key); n < 0 {
+		if n, ok = t.field(key); !ok {
 			return nil, i
 		}
 	}
@@ -210,7 +215,7 @@ func (t *target) setEnum(v reflect.Value, name []byte) bool {
 
 // setKey sets the key v of a map to the integer or bool in text, and reports whether it fits.
 func (t *target) setKey(v reflect.Value, text []byte) bool {
-	if t.fast == formBool {
+	if t.typedForm == formBool {
 		v.SetBool(string(text) == "true")
 		return string(text) == "true" || string(text) == "false"
 	}
@@ -219,14 +224,15 @@ func (t *target) setKey(v reflect.Value, text []byte) bool {
 }
 
 // A fieldSet records the fields of a struct that have been decoded.
-type fieldSet [maxFastFields / 64]uint64
+type fieldSet [maxTypedFields / 64]uint64
 
-// maxFastFields limits the fields of a struct on the fast path.
-const maxFastFields = 256
+// maxTypedFields limits the fields of a struct on the typed path.
+const maxTypedFields = 256
 
 // add reports whether field n is new.
 func (s *fieldSet) add(n int) bool {
-	word, bit := &s[uint8(n)/64], uint64(1)<<(uint8(n)%64)
+	word := &s[uint8(n)/64]
+	bit := uint64(1) << (uint8(n) % 64)
 	isNew := *word&bit == 0
 	*word |= bit
 	return isNew

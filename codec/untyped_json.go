@@ -7,10 +7,10 @@ import (
 	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
-// decodeJSONFast decodes into the most common types without reflection, with the same
-// result as encoding/json. If done is false and err is nil, the caller must continue on the
+// decodeUntypedJSON decodes into the most common types without reflection, with the same
+// result as encoding/json. If handled is false and err is nil, the caller must continue on the
 // general path, which also reports most errors.
-func decodeJSONFast(data []byte, v any) (done bool, err error) {
+func decodeUntypedJSON(data []byte, v any) (handled bool, err error) {
 	switch dst := v.(type) {
 	case *any:
 		if dst == nil || holdsPointer(*dst) {
@@ -82,7 +82,7 @@ type jsonParser struct {
 }
 
 // value decodes the value at i. It also returns the index after the value, or -1.
-func (p *jsonParser) value(i, left int) (any, int) {
+func (p *jsonParser) value(i, depthLeft int) (any, int) {
 	if i >= len(p.data) {
 		return nil, -1
 	}
@@ -95,16 +95,16 @@ func (p *jsonParser) value(i, left int) (any, int) {
 		return jsontext.Unquote(p.data[i:end]), end
 	case '{':
 		m := make(map[string]any)
-		end := jsontext.WalkObject(p.data, i, left, func(key []byte, i int) int {
-			x, end := p.value(i, left-1)
+		end := jsontext.WalkObject(p.data, i, depthLeft, func(key []byte, i int) int {
+			x, end := p.value(i, depthLeft-1)
 			m[jsontext.Unquote(key)] = x
 			return end
 		})
 		return m, end
 	case '[':
 		s := []any{}
-		end := jsontext.WalkArray(p.data, i, left, func(_, i int) int {
-			x, end := p.value(i, left-1)
+		end := jsontext.WalkArray(p.data, i, depthLeft, func(_, i int) int {
+			x, end := p.value(i, depthLeft-1)
 			s = append(s, x)
 			return end
 		})

@@ -78,11 +78,11 @@ func (p *cborParser) value(i int) (any, int) {
 	case cborhead.Tag:
 		return p.tagged(i, n, next)
 	}
-	return simple(p.data[i], n), next
+	return simpleValue(p.data[i], n), next
 }
 
-// simple decodes simple values and floats.
-func simple(first byte, bits uint64) any {
+// simpleValue decodes simple values and floats.
+func simpleValue(first byte, bits uint64) any {
 	switch first {
 	case cborhead.False:
 		return false
@@ -100,7 +100,8 @@ func simple(first byte, bits uint64) any {
 
 // halfFloat decodes a float16, as in RFC 8949, appendix D.
 func halfFloat(bits uint16) float64 {
-	exp, mant := int(bits>>10&0x1f), float64(bits&0x3ff)
+	exp := int(bits >> 10 & 0x1f)
+	mant := float64(bits & 0x3ff)
 	var f float64
 	switch {
 	case exp == 0:
@@ -205,4 +206,43 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 		return p.fail(err)
 	}
 	return tree, x.end
+}
+
+// decodeUntypedCBOR decodes into the most common types without reflection. If handled is false and err
+// is nil, the caller must continue.
+func decodeUntypedCBOR(data []byte, v any) (handled bool, err error) {
+	switch dst := v.(type) {
+	case *any:
+		if dst == nil {
+			return false, nil
+		}
+		*dst, err = parseCBOR(data)
+		return true, err
+	case *map[string]any:
+		if dst == nil || *dst != nil {
+			return false, nil
+		}
+		x, err := parseCBOR(data)
+		m, ok := x.(map[string]any)
+		*dst = m
+		return ok, err
+	case *[]any:
+		if dst == nil || *dst != nil {
+			return false, nil
+		}
+		x, err := parseCBOR(data)
+		s, ok := x.([]any)
+		*dst = s
+		return ok, err
+	case *Value:
+		if dst == nil {
+			return false, nil
+		}
+		if err := checkCBOR(data, MaxDepth); err != nil {
+			return false, err
+		}
+		*dst = Value{CBOR{}, bulk.Clone(data)}
+		return true, nil
+	}
+	return false, nil
 }

@@ -7,9 +7,9 @@ import (
 )
 
 // array decodes a list of exactly the length of the array v.
-func (d *fastJSONDecoder) array(t *target, i, left int, v reflect.Value) int {
-	if i = skipPast(d.data, i, '['); i < 0 || left == 0 {
-		return -1
+func (d *typedJSONDecoder) array(t *target, i, depthLeft int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '['); i < 0 || depthLeft == 0 {
+		return declined
 	}
 	if t.bytes {
 		return skipTo(d.data, d.bytes(i, v.Bytes()), ']')
@@ -19,36 +19,37 @@ func (d *fastJSONDecoder) array(t *target, i, left int, v reflect.Value) int {
 			i = skipPast(d.data, i, ',')
 		}
 		if i < 0 {
-			return -1
+			return declined
 		}
-		i = d.value(t.elem, i, left-1, v.Index(k))
+		i = d.value(t.elem, i, depthLeft-1, v.Index(k))
 	}
 	return skipTo(d.data, i, ']')
 }
 
 // bytes fills out from the elements at i.
-func (d *fastJSONDecoder) bytes(i int, out []byte) int {
+func (d *typedJSONDecoder) bytes(i int, out []byte) int {
 	for k := range out {
 		if k > 0 {
 			i = skipPast(d.data, i, ',')
 		}
 		if i < 0 {
-			return -1
+			return declined
 		}
 		n, neg, _, end := readWholePart(d.data, i)
 		if end < 0 || end-i > len("255") || neg || n > math.MaxUint8 {
-			return -1
+			return declined
 		}
-		out[k], i = byte(n), end
+		out[k] = byte(n)
+		i = end
 	}
 	return i
 }
 
 // elements decodes a list into an empty slice. Other slices take the general path, which
 // decodes into existing elements.
-func (d *fastJSONDecoder) elements(t *target, i, left int, v reflect.Value) int {
-	if i = skipPast(d.data, i, '['); i < 0 || left == 0 || v.Len() > 0 {
-		return -1
+func (d *typedJSONDecoder) elements(t *target, i, depthLeft int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '['); i < 0 || depthLeft == 0 || v.Len() > 0 {
+		return declined
 	}
 	if end := skipTo(d.data, i, ']'); end >= 0 {
 		t.makeSlice(v, 0)
@@ -64,7 +65,7 @@ func (d *fastJSONDecoder) elements(t *target, i, left int, v reflect.Value) int 
 			v.Grow(max(n, 1)) // double it; a quarter at a time would copy a long list five times over
 		}
 		v.SetLen(n + 1)
-		i, more = d.next(d.value(t.elem, i, left-1, v.Index(n)), ']')
+		i, more = d.next(d.value(t.elem, i, depthLeft-1, v.Index(n)), ']')
 	}
 	if i < 0 {
 		v.SetZero()
@@ -73,7 +74,7 @@ func (d *fastJSONDecoder) elements(t *target, i, left int, v reflect.Value) int 
 }
 
 // decodeJSONNumbers sets v to a list that is not empty and whose first element is at i. It returns
-// the index after the list, or -1 after setting v to nil.
+// the index after the list, or declined after setting v to nil.
 func decodeJSONNumbers(loops numberLoops, data []byte, i int, v reflect.Value) int {
 	makeSlice(v, countScalars(data, i))
 	if i = skipTo(data, loops.decodeJSON(data, i, v), ']'); i < 0 {
@@ -84,7 +85,7 @@ func decodeJSONNumbers(loops numberLoops, data []byte, i int, v reflect.Value) i
 
 // initialCap estimates the capacity for a list whose first element is at i. Elements that may
 // contain commas get one cache line.
-func (d *fastJSONDecoder) initialCap(elem *target, i int, size uintptr) int {
+func (d *typedJSONDecoder) initialCap(elem *target, i int, size uintptr) int {
 	if elem.form == formBool || elem.form == formInt || elem.form == formUint || elem.form == formFloat {
 		return countScalars(d.data, i)
 	}
@@ -101,9 +102,9 @@ func countScalars(data []byte, i int) int {
 var comma = []byte{','}
 
 // entries decodes an object into a nil map. Other maps take the general path, which adds to them.
-func (d *fastJSONDecoder) entries(t *target, i, left int, v reflect.Value) int {
-	if i = skipPast(d.data, i, '{'); i < 0 || left == 0 || !v.IsNil() {
-		return -1
+func (d *typedJSONDecoder) entries(t *target, i, depthLeft int, v reflect.Value) int {
+	if i = skipPast(d.data, i, '{'); i < 0 || depthLeft == 0 || !v.IsNil() {
+		return declined
 	}
 	if end := skipTo(d.data, i, '}'); end >= 0 {
 		v.Set(reflect.MakeMap(v.Type()))
@@ -112,13 +113,13 @@ func (d *fastJSONDecoder) entries(t *target, i, left int, v reflect.Value) int {
 	b := newMapBuilder(v.Type(), 0)
 	for more := true; more; {
 		if i == len(d.data) {
-			return -1
+			return declined
 		}
 		if i = skipPast(d.data, d.mapKey(t.key, i, b.key), ':'); i < 0 {
-			return -1
+			return declined
 		}
-		if i, more = d.next(d.value(t.elem, i, left-1, b.elem), '}'); i < 0 || !b.add() {
-			return -1
+		if i, more = d.next(d.value(t.elem, i, depthLeft-1, b.elem), '}'); i < 0 || !b.add() {
+			return declined
 		}
 	}
 	v.Set(b.result)
@@ -126,13 +127,13 @@ func (d *fastJSONDecoder) entries(t *target, i, left int, v reflect.Value) int {
 }
 
 // mapKey sets v to the key at i. Other keys than strings are in quotes too.
-func (d *fastJSONDecoder) mapKey(t *target, i int, v reflect.Value) int {
+func (d *typedJSONDecoder) mapKey(t *target, i int, v reflect.Value) int {
 	if t.form == formString {
 		return d.text(i, v)
 	}
 	text, end := d.content(i)
 	if end < 0 || !t.setKey(v, text) {
-		return -1
+		return declined
 	}
 	return end
 }

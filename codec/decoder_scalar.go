@@ -7,7 +7,71 @@ import (
 	"math/big"
 	"reflect"
 	"time"
+
+	"github.com/mpreg/mpreg/internal/marshaler"
 )
+
+// scalar sets v to a number, a string, a bool or bytes. It reports whether the item fits v.
+func (d *decoder) scalar(t *target, it *item, v reflect.Value) bool {
+	switch t.form {
+	case formBool:
+		if it.kind != itemBool {
+			return false
+		}
+		v.SetBool(it.n == 1)
+		return true
+	case formInt, formUint:
+		n, neg, ok := it.integer(d.data)
+		return ok && setInteger(v, n, neg)
+	case formFloat:
+		f, ok := it.float(d.data, v.Type().Bits())
+		if !ok || v.OverflowFloat(f) {
+			return false
+		}
+		v.SetFloat(f)
+		return true
+	case formString:
+		if it.kind != itemText {
+			return false
+		}
+		v.SetString(it.text(d.data))
+		return true
+	case formSlice, formArray:
+		// Elements that are written by a method never become base64, so text is then a caller's mistake.
+		mayBeBytes := t.customBytes && (it.kind == itemBytes || t.elem.methods.Encode == marshaler.None)
+		return (t.bytes || mayBeBytes) && d.setBytes(it, v)
+	}
+	return d.special(t, it, v)
+}
+
+// setInteger sets the integer v to n, or to -1-n if neg. It reports whether the number fits.
+func setInteger(v reflect.Value, n uint64, neg bool) bool {
+	if v.CanUint() {
+		if neg || v.OverflowUint(n) {
+			return false
+		}
+		v.SetUint(n)
+		return true
+	}
+	x, ok := toInteger[int64](n, neg)
+	if !ok || v.OverflowInt(x) {
+		return false
+	}
+	v.SetInt(x)
+	return true
+}
+
+func (d *decoder) setBytes(it *item, v reflect.Value) bool {
+	content, ok := it.content(d.data)
+	if !ok {
+		return false
+	}
+	if v.Kind() == reflect.Slice {
+		v.SetBytes(content)
+		return true
+	}
+	return len(content) == v.Len() && copy(v.Bytes(), content) == v.Len()
+}
 
 // special decodes an item into a duration, time, big integer, json.Number or
 // encoding.TextUnmarshaler. It reports whether the item fits v.
