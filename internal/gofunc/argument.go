@@ -131,7 +131,8 @@ func describeMismatch(err error) error {
 	if !ok {
 		return err
 	}
-	path, what := mismatch.Place(), "value"
+	path := mismatch.Place()
+	what := "value"
 	switch {
 	case strings.HasPrefix(path, "["):
 		what = "element " + path

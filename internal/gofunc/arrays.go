@@ -27,9 +27,9 @@ type BudgetedCaller interface {
 // An arrayMeter decodes arguments and charges their arrays. The zero value charges nothing.
 type arrayMeter struct {
 	budget ArrayBudget
-	held   int64 // charged to budget
-	owed   int64 // not charged yet
-	err    error // of budget
+	held   int64 // bytes charged to budget
+	owed   int64 // bytes not charged yet
+	err    error // the first error of budget
 }
 
 func (f *Func) newArrayMeter(caller Caller) arrayMeter {

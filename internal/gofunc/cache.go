@@ -21,7 +21,7 @@ type typeKey struct {
 // milliseconds to compute, and a function may be registered once for each of thousands of shards.
 type typeInfo struct {
 	signature   signature
-	tagChecks   []check // of the parameters; nil if tags are ignored
+	tagChecks   []check // one check per parameter; nil if tags are ignored
 	fingerprint func() uint32
 	schemas     func() Schemas
 }

@@ -66,7 +66,10 @@ func (f *Func) replaceNilRequest(v reflect.Value) error {
 	}
 	t := v.Type().Elem()
 	s := messageSchema(t, toDecode)
-	if s == nil || t.Kind() != reflect.Struct || s.Type == "" && s.Types == nil { // null is one of a Value's values
+	if s == nil || t.Kind() != reflect.Struct {
+		return nil
+	}
+	if acceptsNull := s.Type == "" && s.Types == nil; acceptsNull { // as google.protobuf.Value does
 		return nil
 	}
 	v.Set(reflect.New(t))

@@ -35,3 +35,11 @@ func (p *Panic) Place() string {
 }
 
 func (p *Panic) Error() string { return fmt.Sprintf("panic: %v", p.Value) }
+
+// recoverPanic is deferred around application code. If that did not return, it panicked or called
+// runtime.Goexit.
+func recoverPanic(returned *bool, err *error) {
+	if !*returned {
+		*err = NewPanic(recover())
+	}
+}

@@ -23,8 +23,10 @@ func IsIterator(arg any) bool {
 	if t == nil || t.Kind() != reflect.Func {
 		return false
 	}
-	_, ok := streamItem(t)
-	return ok || t.CanSeq() && !traits.EncodesItself(t)
+	if _, ok := streamItem(t); ok {
+		return true
+	}
+	return t.CanSeq() && !traits.EncodesItself(t)
 }
 
 // A Producer is the [wire.Source] of a caller's iterator. The iterator is application code that may block,
@@ -32,7 +34,7 @@ func IsIterator(arg any) bool {
 type Producer struct {
 	seq    any
 	codec  codec.Codec
-	caller context.Context // as passed to the call
+	caller context.Context // the context that was passed to the call
 
 	// send takes the items. It is set before the iterator starts, and sending is held while it runs.
 	send    func(chunk.Item) error
@@ -64,18 +66,18 @@ func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 
 // Push implements [wire.Pusher].
 func (p *Producer) Push(ctx context.Context, send func(codec.Value) error) error {
-	refused := make(chan error, 1)
+	rejected := make(chan error, 1)
 	p.reuse = true
 	p.send = func(item chunk.Item) error {
 		err := send(item.Value)
 		if err != nil {
-			refused <- err
+			rejected <- err
 		}
 		return err
 	}
 	go p.run()
 	select {
-	case err := <-refused:
+	case err := <-rejected:
 		p.close()
 		return err
 	case <-ctx.Done():
@@ -84,8 +86,8 @@ func (p *Producer) Push(ctx context.Context, send func(codec.Value) error) error
 	case <-p.ended:
 		p.close()
 	}
-	if len(refused) > 0 {
-		return <-refused
+	if len(rejected) > 0 {
+		return <-rejected
 	}
 	if err := p.Err(); err != nil {
 		return err

@@ -28,19 +28,24 @@ func (r *inputReader) Read(p []byte) (int, error) {
 
 // WriteTo implements [io.WriterTo], which saves io.Copy a copy of the data.
 func (r *inputReader) WriteTo(w io.Writer) (written int64, err error) {
-	for err == nil {
-		if err = r.fill(); err == io.EOF { //nolint:errorlint // next returns it unwrapped
+	for {
+		err := r.fill()
+		if err == io.EOF { //nolint:errorlint // next returns it unwrapped
 			return written, nil
-		} else if err != nil {
-			break
 		}
-		var n int
-		n, err = w.Write(slices.Clip(r.unread))
-		if written, r.unread = written+int64(n), r.unread[n:]; err == nil && len(r.unread) > 0 {
-			err = io.ErrShortWrite
+		if err != nil {
+			return written, err
+		}
+		n, err := w.Write(slices.Clip(r.unread))
+		written += int64(n)
+		r.unread = r.unread[n:]
+		if err != nil {
+			return written, err
+		}
+		if len(r.unread) > 0 {
+			return written, io.ErrShortWrite
 		}
 	}
-	return written, err
 }
 
 // fill waits until there are unread bytes.
@@ -71,7 +76,8 @@ func ByteString(v codec.Value) (content []byte, ok bool) {
 	if !wire.IsCBORBased(v.Codec()) || len(data) < 24 || data[0] < size8 || data[0] > size32 {
 		return nil, false
 	}
-	head, size := 1+1<<(data[0]-size8), uint64(0)
+	head := 1 + 1<<(data[0]-size8)
+	size := uint64(0)
 	for _, b := range data[1:head] {
 		size = size<<8 | uint64(b)
 	}

@@ -51,7 +51,9 @@ func parseRules(parts []string) ruleSet {
 func fieldRules(t reflect.Type, index []int) (parts []string, ok bool) {
 	for i := 1; i < len(index); i++ {
 		embedded := t.FieldByIndex(index[:i])
-		if tag := embedded.Tag.Get("validate"); tag != "" && tag != "required" || isValuer(embedded.Type) {
+		tag := embedded.Tag.Get("validate")
+		hasOwnRules := tag != "" && tag != "required"
+		if hasOwnRules || isValuer(embedded.Type) {
 			return nil, false
 		}
 	}
@@ -125,7 +127,7 @@ func mergeLimits(s, rules *jsonschema.Schema) {
 
 // limits restrict a value. The zero value allows any.
 type limits struct {
-	min, max *float64 // of a number, or else of the length
+	min, max *float64 // the limits of a number, or else of a length
 	values   []any    // nil if any is allowed
 }
 
@@ -276,7 +278,8 @@ func parseBound(param string, t reflect.Type, outward float64) *float64 {
 	}
 	n, err := strconv.ParseInt(param, 0, 64)
 	if d, notDuration := time.ParseDuration(param); t == durationType && notDuration == nil {
-		n, err = int64(d), nil
+		n = int64(d)
+		err = nil
 	}
 	switch {
 	case err != nil:

@@ -78,11 +78,14 @@ func checkTag(parent reflect.Type, f reflect.StructField, tag string) error {
 		switch part {
 		case "omitempty", "omitnil", "omitzero", "structonly", "nostructlevel":
 		case "keys":
-			before, after = before+"keys,", ",endkeys"
+			before = before + "keys,"
+			after = ",endkeys"
 		case "endkeys":
-			before, after = before[:strings.LastIndex(before, "keys,")], ""
+			before = before[:strings.LastIndex(before, "keys,")]
+			after = ""
 		case "dive":
-			before, rules = before+"dive,", []string{"omitnil"}
+			before = before + "dive,"
+			rules = []string{"omitnil"}
 		default:
 			rules = splitRules(part)
 		}

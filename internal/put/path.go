@@ -112,7 +112,9 @@ func partOf(v reflect.Value, key string) reflect.Value {
 			break
 		}
 		for _, f := range codec.Fields(v.Type()) {
-			if inCBOR, _, _ := strings.Cut(f.Tag.Get("cbor"), ","); f.Key == key || inCBOR != "" && inCBOR == key {
+			cborKey, _, _ := strings.Cut(f.Tag.Get("cbor"), ",")
+			matchesInCBOR := cborKey != "" && cborKey == key
+			if f.Key == key || matchesInCBOR {
 				field, _ := v.FieldByIndexErr(f.Index) // zero behind a nil embedded pointer
 				return field
 			}

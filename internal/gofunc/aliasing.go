@@ -1,0 +1,72 @@
+package gofunc
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/typemap"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// ExposesAddress reports whether decoding into a variable of type t can give application code a
+// pointer into that variable, as the receiver of a method such as UnmarshalJSON.
+func ExposesAddress(t reflect.Type) bool {
+	seen := make(map[reflect.Type]bool)
+	var exposes func(reflect.Type) bool
+	exposes = func(t reflect.Type) bool {
+		if t == valueType || seen[t] {
+			return false
+		}
+		seen[t] = true
+		switch {
+		case reflect.PointerTo(t).NumMethod() > t.NumMethod():
+			return true
+		case t.Kind() == reflect.Array:
+			return exposes(t.Elem())
+		case t.Kind() == reflect.Struct:
+			for field := range t.Fields() {
+				if exposes(field.Type) {
+					return true
+				}
+			}
+		}
+		return false
+	}
+	return exposes(t)
+}
+
+// privateTargets caches the types for DecodesPrivately.
+var privateTargets typemap.Map[bool]
+
+// DecodesPrivately reports whether decoding v into the zero variable that dst points to shows application code none of
+// its bytes, so that they may be overwritten afterwards.
+func DecodesPrivately(v codec.Value, dst any) bool {
+	if !wire.IsBuiltin(v.Codec()) && !wire.IsPacked(v) {
+		return false
+	}
+	t := reflect.TypeOf(dst)
+	private, ok := privateTargets.Load(t)
+	if !ok {
+		private = !mayKeepInput(t)
+		privateTargets.Add(t, private)
+	}
+	return private
+}
+
+// mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
+// or through a method such as UnmarshalJSON. To be safe, any method counts.
+func mayKeepInput(t reflect.Type) bool {
+	message := t
+	for range 2 { // a parameter, or a pointer to a result
+		if message.Kind() == reflect.Pointer {
+			message = message.Elem()
+		}
+	}
+	if protohook.KindOf(message) == protohook.Adapted { // decoding copies, and calls no JSON or text methods
+		return false
+	}
+	hasMethods := func(t reflect.Type) bool { return reflect.PointerTo(t).NumMethod() > 0 }
+	return containsType(t, hasMethods, reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration]())
+}
