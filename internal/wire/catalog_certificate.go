@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
-
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -18,9 +16,6 @@ const (
 	MaxCertificateMS = 253_402_300_799_999 // the end of the year 9999, which also limits X.509 and JSON
 )
 
-// tagCertificates is the TLV of a catalog or delta that holds certificates. It is odd, so older nodes skip it.
-const tagCertificates = 9
-
 func validateCertificates(list []Certificate) *rpcerr.Error {
 	var b fieldChecker
 	b.atMost("certificates", len(list), MaxCertificates, "entries")
@@ -31,27 +26,4 @@ func validateCertificates(list []Certificate) *rpcerr.Error {
 		}
 	}
 	return b.err
-}
-
-// certificates writes a TLV for list, unless that is empty.
-func (t *tableWriter) certificates(list []Certificate) {
-	if len(list) == 0 {
-		return
-	}
-	start := len(t.body)
-	t.uvarint(len(list))
-	for _, c := range list {
-		t.str(c.Use)
-		t.body = binary.AppendUvarint(t.body, c.DueMS)
-		t.body = binary.AppendUvarint(t.body, c.ExpiresMS)
-	}
-	t.moveToTLV(tagCertificates, start)
-}
-
-func (d *tableReader) certificates() (list []Certificate) {
-	const field, minSize = "certificates", 3
-	for n := d.count(field, minSize); n > 0 && d.err == nil; n-- {
-		list = append(list, Certificate{Use: d.str(field), DueMS: d.uvarint(field), ExpiresMS: d.uvarint(field)})
-	}
-	return list
 }

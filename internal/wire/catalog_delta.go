@@ -85,7 +85,8 @@ func MergeDeltas(deltas []*Delta) *Delta {
 	added := make(map[string]int) // index in d.Added, or -1 if removed
 	for _, c := range deltas {
 		if c.SetsResources {
-			d.Resources, d.SetsResources = c.Resources, true
+			d.Resources = c.Resources
+			d.SetsResources = true
 		}
 		if len(c.Certificates) > 0 {
 			d.Certificates = c.Certificates
@@ -121,89 +122,4 @@ func appendKey(dst []byte, name string, locs []string) []byte {
 		dst = append(binary.AppendUvarint(dst, uint64(len(loc))), loc...)
 	}
 	return dst
-}
-
-// AppendDelta appends d in the catalog encoding. If d exceeds a catalog limit, it returns
-// dst unchanged and an *rpcerr.Error. It is safe for concurrent use while d is not
-// modified.
-func AppendDelta(dst []byte, d *Delta) ([]byte, error) {
-	if err := d.validate(); err != nil {
-		return dst, catalogError(deltaLabel, err)
-	}
-	var t tableWriter
-	if d.SetsResources {
-		t.uvarint(deltaResources)
-		t.set(d.Resources)
-	} else {
-		t.uvarint(0)
-		t.set(nil)
-	}
-	t.keys(d.Removed)
-	t.offers(d.Added)
-	if d.SetsDepartures {
-		t.departures(tagDepartures, d.Departures)
-	} else if len(d.Departures) > 0 {
-		t.departures(tagDepartureEdits, d.Departures)
-	}
-	t.certificates(d.Certificates)
-	t.slots(d.Added)
-	return t.appendTo(dst), nil
-}
-
-// DecodeDelta decodes and validates the output of [AppendDelta]. Strings in the result
-// alias text. Offers with equal locs share one slice, which must not be modified. Errors
-// are of type *rpcerr.Error.
-func DecodeDelta(text string) (*Delta, error) {
-	return new(tableReader).delta(text)
-}
-
-func (d *tableReader) delta(text string) (*Delta, error) {
-	d.stringReader = stringReader{label: deltaLabel, rest: text}
-	d.tables()
-	options := d.uvarint("options")
-	if options > deltaResources {
-		d.fail("options", "has unknown value %d", options)
-	}
-	delta := &Delta{SetsResources: options == deltaResources}
-	resources := d.set("resources")
-	if delta.SetsResources {
-		delta.Resources = resources
-	}
-	delta.Removed = d.keys("removed")
-	delta.Added = d.offers("added")
-	tags := d.tags()
-	delta.Departures = tags.departures
-	delta.SetsDepartures = tags.setsDepartures
-	delta.Certificates = tags.certificates
-	setSlots(delta.Added, tags.slots)
-	if err := d.end(); err != nil {
-		return nil, err
-	}
-	if err := delta.validate(); err != nil {
-		return nil, catalogError(deltaLabel, err)
-	}
-	return delta, nil
-}
-
-func (t *tableWriter) keys(list []OfferKey) {
-	t.uvarint(len(list))
-	for i := range list {
-		t.str(list[i].Name)
-		t.set(list[i].Locs)
-	}
-}
-
-func (d *tableReader) keys(field string) []OfferKey {
-	const minSize = 2
-	n := d.count(field, minSize)
-	if n == 0 {
-		return nil
-	}
-	list := make([]OfferKey, n)
-	for i := range list {
-		if list[i].Name, list[i].Locs = d.str(field), d.set(field); d.err != nil {
-			return nil
-		}
-	}
-	return list
 }

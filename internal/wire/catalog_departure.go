@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -35,12 +34,6 @@ const (
 
 // MaxDepartures limits the departures in a catalog.
 const MaxDepartures = 1 << 10
-
-// The TLVs of a catalog or delta that hold departures. They are odd, so older nodes skip them.
-const (
-	tagDepartures     = 5
-	tagDepartureEdits = 7 // only in a delta
-)
 
 // editDepartures returns list with the edits applied in order, and modifies neither. An edit with offers adds or replaces the
 // departure with its Node and Serial. One with only retired offers appends them to that departure, and one with neither removes it.
@@ -85,7 +78,9 @@ func mergeDepartures(deltas []*Delta) (list []Departure, whole bool) {
 	var edits []Departure
 	for _, d := range deltas {
 		if d.SetsDepartures {
-			list, edits, whole = d.Departures, nil, true
+			list = d.Departures
+			edits = nil
+			whole = true
 		} else {
 			edits = append(edits, d.Departures...)
 		}
@@ -110,34 +105,4 @@ func validateDepartures(list []Departure) *rpcerr.Error {
 		b.keys("absences.retired", a.Retired)
 	}
 	return b.err
-}
-
-// departures writes a TLV for list, which uses the same tables as the body.
-func (t *tableWriter) departures(tag byte, list []Departure) {
-	start := len(t.body)
-	t.uvarint(len(list))
-	for i := range list {
-		a := &list[i]
-		t.str(a.Node)
-		t.str(a.Name)
-		t.body = binary.AppendUvarint(t.body, a.Serial)
-		t.body = binary.AppendUvarint(t.body, uint64(a.Cause))
-		t.body = binary.AppendUvarint(t.body, a.SinceMS)
-		t.set(a.Resources)
-		t.keys(a.Offers)
-		t.keys(a.Retired)
-	}
-	t.moveToTLV(tag, start)
-}
-
-func (d *tableReader) departures() (list []Departure) {
-	const field, minSize = "absences", 8
-	for n := d.count(field, minSize); n > 0 && d.err == nil; n-- {
-		list = append(list, Departure{
-			Node: d.str(field), Name: d.str(field),
-			Serial: d.uvarint(field), Cause: DepartureCause(d.uvarint(field)), SinceMS: d.uvarint(field),
-			Resources: d.set(field), Offers: d.keys(field), Retired: d.keys(field),
-		})
-	}
-	return list
 }

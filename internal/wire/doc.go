@@ -8,6 +8,14 @@
 // function needs. An [Event] reports the progress of a request. [Gossip] carries cluster
 // membership, and a [Catalog] lists the functions that a node provides.
 //
+// # Files
+//
+// The name of a file gives its job:
+//
+//   - frame*.go is the binary protocol, and json_*.go is the JSON protocol.
+//   - value_*.go converts arguments and results to the forms that a peer can read.
+//   - The other files declare the messages, and check their limits.
+//
 // # Decoding and encoding
 //
 // A receiver first finds a message's type and request ID with [Sniff] (JSON) or

@@ -20,7 +20,10 @@ type fieldChecker struct {
 }
 
 // at selects the list entry that subsequent checks refer to.
-func (b *fieldChecker) at(list string, index int) { b.list, b.index = list, index }
+func (b *fieldChecker) at(list string, index int) {
+	b.list = list
+	b.index = index
+}
 
 func (b *fieldChecker) path(field string) string {
 	if b.list == "" {

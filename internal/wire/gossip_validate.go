@@ -82,7 +82,8 @@ func (b *fieldChecker) record(r *Record) {
 		if url == "" {
 			b.fail(fmt.Sprintf("urls[%d]", i), "is empty")
 		}
-		if b.str("urls", url, maxURL); b.err != nil {
+		b.str("urls", url, maxURL)
+		if b.err != nil {
 			return
 		}
 	}

@@ -49,11 +49,12 @@ func Sniff(data []byte) Envelope {
 		case '{', '[':
 			s.depth++
 		case '}', ']':
-			if s.depth--; s.depth == 0 {
+			s.depth--
+			if s.depth == 0 {
 				return s.envelope()
 			}
-			if s.depth < s.wrapped {
-				s.wrapped = 0
+			if s.depth < s.wrapperDepth {
+				s.wrapperDepth = 0
 			}
 		case '"':
 			if i = s.scanString(i); i < 0 {
@@ -68,9 +69,9 @@ func Sniff(data []byte) Envelope {
 
 // sniffer holds the state of Sniff.
 type sniffer struct {
-	data    []byte
-	depth   int
-	wrapped int // depth of the legacy "rpc" wrapper, or 0 outside it
+	data         []byte
+	depth        int
+	wrapperDepth int // depth of the legacy "rpc" wrapper, or 0 outside it
 
 	role, u, wrappedU string
 }
@@ -86,7 +87,8 @@ func (s *sniffer) envelope() Envelope {
 // returns the index at which to continue, or -1 to stop.
 func (s *sniffer) scanString(i int) int {
 	end := stringEnd(s.data, i)
-	if end < 0 || s.depth != 1 && s.depth != s.wrapped {
+	inEnvelope := s.depth == 1 || s.depth == s.wrapperDepth
+	if end < 0 || !inEnvelope {
 		return end
 	}
 	value := jsontext.SkipSpace(s.data, end)
@@ -103,7 +105,7 @@ func (s *sniffer) scanString(i int) int {
 	topLevel := s.depth == 1
 	if s.data[value] != '"' {
 		if topLevel && s.data[value] == '{' && string(key) == "rpc" {
-			s.wrapped = s.depth + 1
+			s.wrapperDepth = s.depth + 1
 		}
 		return value
 	}
@@ -164,3 +166,16 @@ func unquote(quoted []byte) string {
 	}
 	return jsontext.Unquote(quoted)
 }
+
+// Roles of JSON messages.
+const (
+	RoleRequest  = "rpc"
+	roleResponse = "rpc-response"
+	RoleCancel   = "cancel"
+	RoleAuth     = "auth"
+	RoleMoved    = "moved"
+	RoleStayed   = "stayed"
+	roleItem     = "rpc-item"
+	RoleAck      = "ack"
+	roleEvent    = "rpc-event"
+)

@@ -148,7 +148,7 @@ func (b *limitedWriter) member(i int, name string, v codec.Value, to *attacher) 
 		return
 	}
 	var err error
-	b.buf, err = to.appendValue(b.buf, v, position{"/r", name, -1}, roomLeft(len(b.buf)-b.start, b.limit))
+	b.buf, err = to.appendValue(b.buf, v, position{"/r", name, -1}, bytesLeft(len(b.buf)-b.start, b.limit))
 	switch {
 	case errors.Is(err, ErrTooLarge):
 		b.err = responseTooLarge(b.limit)

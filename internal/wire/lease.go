@@ -17,7 +17,7 @@ type Token [16]byte
 type Lease struct {
 	Node  string // ID of the node that holds the result
 	Token Token
-	Size  int64 // of the encoded result, in bytes
+	Size  int64 // the size of the encoded result, in bytes
 }
 
 var errLease = errors.New("value is held by another node and must be fetched first")
@@ -89,7 +89,7 @@ type Fetch struct {
 
 // A LeaseUpdate renews and releases leases on one node. Unlike RENEW and RELEASE frames, it can be relayed.
 type LeaseUpdate struct {
-	TTL     time.Duration // of the renewed leases
+	TTL     time.Duration // the new lifetime of the renewed leases
 	Renew   []Token
 	Release []Token
 }

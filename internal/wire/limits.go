@@ -115,3 +115,8 @@ func CheckResultSize(limit int64, results ...Result) error {
 	}
 	return nil
 }
+
+func itemTooLarge(limit int64) *rpcerr.Error {
+	return limitError("message_bytes", limit,
+		"stream item exceeds the message size limit of %d bytes; yield smaller items", limit)
+}

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 )
@@ -38,37 +37,7 @@ func FindMobility(subprotocols []string) (m Mobility, ok bool) {
 // consist of the characters of base64url.
 type Move struct {
 	Home      string // replaces the client's, unless it is empty
-	Condition string // that the next node must meet, or else it rejects the handshake
+	Condition string // what the next node must meet, or else it rejects the handshake
 	Dials     int    // the most to make, to configured URLs
 	Referrals int    // the most to make after those, to URLs from OTHERS
-}
-
-// AppendMove appends a "move" message.
-func AppendMove(dst []byte, m *Move) []byte {
-	return fmt.Appendf(dst, `{"role":"move","home":%q,"condition":%q,"dials":%d}`, m.Home, m.Condition, m.Dials)
-}
-
-// Move writes a MOVE frame.
-func (f *Frame) Move(m *Move) {
-	f.Reset()
-	f.buf = AppendFrameHeader(f.buf, FrameHeader{Kind: KindMove, Flags: FlagIgnorable})
-	(&coder{w: f}).move(m)
-}
-
-// DecodeMove decodes the body of a MOVE frame. Errors are of type *rpcerr.Error.
-func DecodeMove(body []byte) (*Move, error) {
-	m := new(Move)
-	c := coder{r: frameReader{kind: KindMove, data: body}}
-	c.move(m)
-	if c.r.end(); c.r.err != nil {
-		return nil, c.r.err
-	}
-	return m, nil
-}
-
-func (c *coder) move(m *Move) {
-	c.as("home").str(&m.Home)
-	c.as("condition").str(&m.Condition)
-	number(c.as("dials"), &m.Dials, math.MaxInt8)
-	number(c.as("referrals"), &m.Referrals, math.MaxInt8)
 }

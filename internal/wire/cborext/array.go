@@ -52,7 +52,8 @@ func ReadArray(data []byte) (a Array, size int, err error) {
 	_, tag, i := cborhead.Read(data, 0)
 	if tag != tagShaped {
 		count, end, err := a.readElements(data, 0)
-		a.shape, a.size = []uint64{count}, end
+		a.shape = []uint64{count}
+		a.size = end
 		return a, end, err
 	}
 	_, parts, i := cborhead.Read(data, i)
@@ -96,7 +97,8 @@ func (a *Array) readElements(data []byte, i int) (count uint64, end int, err err
 	if a.data, end = byteString(data, start); end < 0 || major != cborhead.Tag || kindOf(n, cborhead.Bytes) != KindArray {
 		return 0, 0, errors.New("the elements of an array must be a typed array or a list")
 	}
-	if a.tag, a.width = n, 1<<(n&3); n&typedFloat != 0 {
+	a.tag, a.width = n, 1<<(n&3)
+	if n&typedFloat != 0 {
 		a.width *= 2
 	}
 	switch {
@@ -113,7 +115,8 @@ func (a *Array) readItems(data []byte, start int, n uint64) (end int, err error)
 	if n > uint64(len(data)-start) {
 		return 0, errMalformed
 	}
-	a.width, end = 1, start
+	a.width = 1
+	end = start
 	for range n {
 		next := skipScalar(data, end)
 		if next < 0 {

@@ -59,7 +59,10 @@ func NextMessage(data []byte, i int) int {
 
 // HasMessages reports whether data has any of these tags.
 func HasMessages(data []byte) bool {
-	return MessageKindOf(data) != NoMessage || bytes.Contains(data, []byte(messagePrefix)) && NextMessage(data, 0) >= 0
+	if MessageKindOf(data) != NoMessage {
+		return true
+	}
+	return bytes.Contains(data, []byte(messagePrefix)) && NextMessage(data, 0) >= 0
 }
 
 // StripMessageTags returns a copy of data without these tags.

@@ -64,7 +64,8 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 // readInteger reads the integer or bignum at i. next is as for head.
 func readInteger(data []byte, i int) (x *big.Int, next int) {
 	major, n, next := cborhead.Read(data, i)
-	x, negative := new(big.Int).SetUint64(n), major == cborhead.NegInt
+	x = new(big.Int).SetUint64(n)
+	negative := major == cborhead.NegInt
 	switch {
 	case major == cborhead.Tag && (n == tagPosBignum || n == tagNegBignum):
 		var content []byte

@@ -69,3 +69,21 @@ func LacksDecoder(e *rpcerr.Error) bool {
 		strings.Contains(e.Message, earlyUnknownCodec) ||
 		strings.Contains(e.Message, cborext.ErrUnknownType.Error())
 }
+
+// CodecLookup returns the application codec with the given name, or nil if there is none.
+type CodecLookup func(name string) codec.Codec
+
+// UnknownCodec is a placeholder for a codec that is not registered in this process. Its
+// values can be relayed but not decoded.
+type UnknownCodec struct{ name string }
+
+// Name returns the name of the missing codec.
+func (o UnknownCodec) Name() string { return o.name }
+
+// Append always returns an error that names the missing codec.
+func (o UnknownCodec) Append(dst []byte, _ any) ([]byte, error) { return dst, o.missing() }
+
+// Decode always returns an error that names the missing codec.
+func (o UnknownCodec) Decode([]byte, any) error { return o.missing() }
+
+func (o UnknownCodec) missing() error { return MissingCodec(o.name) }

@@ -21,8 +21,8 @@ type WorkerCall struct {
 	Args        []codec.Value
 	Kwargs      map[string]codec.Value
 	Locs        []string      // requested by the caller
-	OfferLocs   []string      // of the worker's offer
-	Shard       string        // in a fan-out over locs; also the last of Locs
+	OfferLocs   []string      // the locs of the worker's offer
+	Shard       string        // the shard of a fan-out over locs; also the last of Locs
 	Timeout     time.Duration // remaining until the caller's deadline; 0 means none
 	Traceparent string
 	Headers     map[string]string
@@ -42,7 +42,8 @@ func IsForGoOnly(v codec.Value) bool { return v.Codec().Name() == cborext.Binary
 // AppendWorkerCall appends c as an "internal-rpc" message. If an argument cannot be
 // converted to JSON or the message exceeds c.MaxBytes, it returns nil and an *rpcerr.Error.
 func AppendWorkerCall(dst []byte, c *WorkerCall) (_ []byte, err error) {
-	start, attached := len(dst), attacher{enabled: c.Attach, rest: c.Rest}
+	start := len(dst)
+	attached := attacher{enabled: c.Attach, rest: c.Rest}
 	dst = appendString(append(dst, `{"role":"internal-rpc","u":`...), c.U)
 	dst = appendString(append(dst, `,"command":`...), c.Function)
 	dst = append(dst, `,"args":[`...)
@@ -54,7 +55,7 @@ func AppendWorkerCall(dst []byte, c *WorkerCall) (_ []byte, err error) {
 			dst = append(dst, "null"...)
 			continue
 		}
-		dst, err = attached.appendValue(dst, arg, position{"/args", "", i}, roomLeft(len(dst)-start, c.MaxBytes))
+		dst, err = attached.appendValue(dst, arg, position{"/args", "", i}, bytesLeft(len(dst)-start, c.MaxBytes))
 		if err != nil {
 			return nil, c.argumentError(fmt.Sprintf("args[%d]", i), err)
 		}
@@ -66,7 +67,7 @@ func AppendWorkerCall(dst []byte, c *WorkerCall) (_ []byte, err error) {
 			dst = append(dst, ',')
 		}
 		dst = append(appendString(dst, key), ':')
-		dst, err = attached.appendValue(dst, c.Kwargs[key], position{"/kwargs", key, -1}, roomLeft(len(dst)-start, c.MaxBytes))
+		dst, err = attached.appendValue(dst, c.Kwargs[key], position{"/kwargs", key, -1}, bytesLeft(len(dst)-start, c.MaxBytes))
 		if err != nil {
 			return nil, c.argumentError(fmt.Sprintf("keyword %q", key), err)
 		}
@@ -83,7 +84,8 @@ func (c *WorkerCall) appendContext(dst []byte) []byte {
 	dst = appendStrings(append(dst, `,"results":{},"locs":`...), c.Locs)
 	// Without the field, a worker selects by the call's locs. These may name a resource of the node, and so match
 	// another registration than the one that was authorized.
-	if len(c.OfferLocs) > 0 || c.OfferLocs != nil && len(c.Locs) > 0 {
+	mayMatchAnother := c.OfferLocs != nil && len(c.Locs) > 0
+	if len(c.OfferLocs) > 0 || mayMatchAnother {
 		dst = appendStrings(append(dst, `,"offer_locs":`...), c.OfferLocs)
 	}
 	if c.Shard != "" {
@@ -181,8 +183,8 @@ type optionalValue struct {
 	present bool
 }
 
-// jsonAnswer is an "internal-answer" message.
-type jsonAnswer struct {
+// jsonWorkerResponse is an "internal-answer" message.
+type jsonWorkerResponse struct {
 	U            string
 	Answer, Item optionalValue
 	Items        *int64
@@ -196,7 +198,7 @@ type jsonAnswer struct {
 	decoded WorkerResponse
 }
 
-func (in *jsonAnswer) jsonField(key []byte) any {
+func (in *jsonWorkerResponse) jsonField(key []byte) any {
 	switch string(key) {
 	case "u":
 		return &in.U
@@ -218,7 +220,7 @@ func (d *jsonReader) workerResponse(data []byte) (*WorkerResponse, error) {
 	if err := d.split(data); err != nil {
 		return nil, err
 	}
-	in := new(jsonAnswer)
+	in := new(jsonWorkerResponse)
 	if err := d.message(in, func([]byte, codec.Value) {}); err != nil {
 		return nil, err
 	}
@@ -236,9 +238,11 @@ func (d *jsonReader) workerResponse(data []byte) (*WorkerResponse, error) {
 	case in.Answer.present:
 		r.Value = in.Answer.Value
 	case in.Item.present:
-		r.Value, r.Item = in.Item.Value, true
+		r.Value = in.Item.Value
+		r.Item = true
 	case in.Items != nil:
-		r.Streamed, r.Items = true, *in.Items
+		r.Streamed = true
+		r.Items = *in.Items
 	}
 	if err := cmp.Or(checkID(r.U), d.attach(r.attach)); err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ import (
 // The fixed fields of calls and results are written and read directly, because every call pays for them.
 type coder struct {
 	w     *Frame      // nil when reading
-	r     frameReader // only when reading
-	err   error       // only when writing
+	r     frameReader // a reader's input, and its first error
+	err   error       // a writer's first error
 	field string      // names the current field in errors
 	tlvs  tlvList
 }
@@ -199,7 +199,7 @@ func (c *coder) error(p **rpcerr.Error) {
 // A span is a part of a frame that is preceded by its length.
 type span struct {
 	at    int    // a writer's offset of the length
-	size  int    // of a writer's frame before the content
+	size  int    // the size of a writer's frame before the content
 	outer []byte // a reader's data around the span
 }
 

@@ -42,7 +42,7 @@ func (s *ItemStream) Append(dst []byte, n int64, item codec.Value) ([]byte, erro
 func finishWithItem(dst []byte, start int, item codec.Value, attach bool, limit int64) ([]byte, error) {
 	dst = append(dst, `,"item":`...)
 	attached := attacher{enabled: attach}
-	dst, err := attached.appendValue(dst, item, position{"", "item", -1}, roomLeft(len(dst)-start+len("}"), limit))
+	dst, err := attached.appendValue(dst, item, position{"", "item", -1}, bytesLeft(len(dst)-start+len("}"), limit))
 	if err != nil {
 		return dst, err
 	}
@@ -87,63 +87,5 @@ func AppendAck(dst []byte, a Ack) []byte {
 	return append(dst, '}')
 }
 
-// Item writes an ITEM frame for request id. It returns an *rpcerr.Error if the item cannot be
-// encoded or the frame exceeds limit bytes (0 means unlimited).
-func (f *Frame) Item(id uint64, item codec.Value, limit int64) error {
-	return f.item(KindItem, id, item, limit)
-}
-
-func (f *Frame) item(kind FrameKind, id uint64, item codec.Value, limit int64) error {
-	f.begin(kind, id)
-	if err := f.value(item); err != nil {
-		return f.abort(errorf(rpcerr.Internal, "cannot encode stream item: %v", err))
-	}
-	if limit > 0 && int64(f.Size()) > limit {
-		return f.abort(itemTooLarge(limit))
-	}
-	return nil
-}
-
-func itemTooLarge(limit int64) *rpcerr.Error {
-	return limitError("message_bytes", limit,
-		"stream item exceeds the message size limit of %d bytes; yield smaller items", limit)
-}
-
-// DecodeItem decodes the body of an ITEM frame. The item aliases body, which must not be
-// modified afterwards. Errors are of type *rpcerr.Error.
-func DecodeItem(body []byte, codecs CodecLookup) (codec.Value, error) {
-	return decodeItem(KindItem, body, codecs)
-}
-
-func decodeItem(kind FrameKind, body []byte, codecs CodecLookup) (codec.Value, error) {
-	d := frameReader{kind: kind, data: body, codecs: codecs}
-	item := d.value("item")
-	d.end()
-	if d.err != nil {
-		return codec.Value{}, d.err
-	}
-	return item, nil
-}
-
 // FeatureWindow in a HELLO announces that the sender's result streams follow a window that changes, in both roles.
 const FeatureWindow = "window"
-
-// Credit writes a CREDIT frame, which extends the flow control window of request id. items
-// and bytes are capped at maxWindow and maxWindowBytes.
-func (f *Frame) Credit(id, items, bytes uint64) {
-	f.begin(KindCredit, id)
-	f.uvarint(min(items, maxWindow))
-	f.uvarint(min(bytes, maxWindowBytes))
-}
-
-// DecodeCredit decodes the body of a CREDIT frame. It rejects values above maxWindow and
-// maxWindowBytes. Errors are of type *rpcerr.Error.
-func DecodeCredit(body []byte) (items, bytes uint64, err error) {
-	d := frameReader{kind: KindCredit, data: body}
-	items, bytes = d.uvarintMax("items", maxWindow), d.uvarintMax("bytes", maxWindowBytes)
-	d.end()
-	if d.err != nil {
-		return 0, 0, d.err
-	}
-	return items, bytes, nil
-}

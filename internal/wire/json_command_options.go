@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -64,7 +65,8 @@ func KeyOf(v codec.Value) (key string, ok bool) {
 		return "", false
 	}
 	data, err := codec.JSON{}.Append(nil, x) // an integer of any size
-	return string(data), err == nil && len(data) > 0 && (data[0] == '-' || data[0] >= '0' && data[0] <= '9')
+	isNumber := len(data) > 0 && (data[0] == '-' || jsontext.IsDigit(data[0]))
+	return string(data), err == nil && isNumber
 }
 
 // appendCommandOptions appends the options of c as fields of its JSON object.

@@ -27,7 +27,8 @@ func DecodeFailed(body []byte) (*Failed, error) {
 	call := new(Failed)
 	c := coder{r: frameReader{kind: KindFailed, data: body}}
 	c.failed(call)
-	if c.r.end(); c.r.err != nil {
+	c.r.end()
+	if c.r.err != nil {
 		return nil, c.r.err
 	}
 	return call, nil

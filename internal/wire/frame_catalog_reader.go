@@ -147,7 +147,8 @@ func (d *tableReader) tables() {
 	n = d.count("sets", minSetSize)
 	d.sets = make([][]string, n+1)
 	for i := range n {
-		if d.sets[i+1] = d.members(); d.err != nil {
+		d.sets[i+1] = d.members()
+		if d.err != nil {
 			return
 		}
 	}
@@ -162,7 +163,8 @@ func (d *tableReader) members() []string {
 	}
 	list := make([]string, n)
 	for i := range list {
-		if list[i] = d.str("sets"); d.err != nil {
+		list[i] = d.str("sets")
+		if d.err != nil {
 			return nil
 		}
 	}

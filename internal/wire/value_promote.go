@@ -34,15 +34,17 @@ func (p *promoter) value(i, left int) int {
 	if i >= len(p.data) {
 		return -1
 	}
-	start, count := len(p.out), uint32(0)
-	bound := p.moved < len(p.spans) && p.spans[p.moved].Start == i
+	start := len(p.out)
+	count := uint32(0)
+	isSpan := p.moved < len(p.spans) && p.spans[p.moved].Start == i
+	isScalar := p.data[i] != '[' && p.data[i] != '{'
 	var end int
 	switch {
-	case bound || p.data[i] != '[' && p.data[i] != '{':
+	case isSpan || isScalar:
 		if end = jsontext.SkipValue(p.data, i, left); end < 0 || !p.append(p.data[i:end]) {
 			return -1
 		}
-		if bound {
+		if isSpan {
 			p.spans[p.moved] = codec.Span{Start: start, End: len(p.out)}
 			p.moved++
 		}
@@ -58,7 +60,8 @@ func (p *promoter) value(i, left int) int {
 		seen := make(map[string]bool) // CBOR allows no duplicate
 		end = jsontext.WalkObject(p.data, i, left, func(key []byte, i int) int {
 			seen[jsontext.Unquote(key)] = true
-			if count++; len(seen) < int(count) || !p.append(key) {
+			count++
+			if len(seen) < int(count) || !p.append(key) {
 				return -1
 			}
 			return p.value(i, left-1)

@@ -15,16 +15,17 @@ const FeatureTags = "tags"
 
 // PlainValue returns v without the marked tags of package cborext. It copies only a value that has any.
 func PlainValue(v codec.Value) (codec.Value, error) {
-	var p plainer
+	var p plainConverter
 	v = p.value(v)
 	return v, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
 }
 
 // Plain returns a copy of r with plain values; see [PlainValue]. Errors are of type *rpcerr.Error.
 func (r *Request) Plain() (*Request, error) {
-	var p plainer
+	var p plainConverter
 	out := *r
-	out.Commands, out.Splices = slices.Clone(r.Commands), slices.Clone(r.Splices)
+	out.Commands = slices.Clone(r.Commands)
+	out.Splices = slices.Clone(r.Splices)
 	for i := range out.Commands {
 		c := &out.Commands[i]
 		c.Args, c.Kwargs = slices.Clone(c.Args), maps.Clone(c.Kwargs)
@@ -45,7 +46,7 @@ func (r *Request) Plain() (*Request, error) {
 
 // Plain is like [Request.Plain].
 func (r *Response) Plain() (*Response, error) {
-	var p plainer
+	var p plainConverter
 	out := r.MapValues(p.value)
 	return out, p.failure(rpcerr.Internal, rpcerr.ExecutedYes)
 }
@@ -53,7 +54,8 @@ func (r *Response) Plain() (*Response, error) {
 // MapValues returns a copy of r in which convert has replaced each result, also the intermediate ones.
 func (r *Response) MapValues(convert func(codec.Value) codec.Value) *Response {
 	out := *r
-	out.Results, out.Intermediate = slices.Clone(r.Results), slices.Clone(r.Intermediate)
+	out.Results = slices.Clone(r.Results)
+	out.Intermediate = slices.Clone(r.Intermediate)
 	for i := range out.Results {
 		out.Results[i].Value = convert(out.Results[i].Value)
 	}
@@ -67,31 +69,31 @@ func (r *Response) MapValues(convert func(codec.Value) codec.Value) *Response {
 	return &out
 }
 
-// A plainer converts values, and keeps the first error.
-type plainer struct{ err error }
+// A plainConverter converts values, and keeps the first error.
+type plainConverter struct{ err error }
 
-func (p *plainer) failure(code rpcerr.Code, executed rpcerr.Executed) error {
+func (p *plainConverter) failure(code rpcerr.Code, executed rpcerr.Executed) error {
 	if p.err == nil {
 		return nil
 	}
 	return rpcerr.New(code, executed, "cannot convert a value to plain CBOR: %v", p.err)
 }
 
-func (p *plainer) bytes(data []byte) []byte {
+func (p *plainConverter) bytes(data []byte) []byte {
 	if p.err == nil {
 		data, p.err = cborext.Plain(data)
 	}
 	return data
 }
 
-func (p *plainer) value(v codec.Value) codec.Value {
+func (p *plainConverter) value(v codec.Value) codec.Value {
 	if !isCBOR(v) {
 		return v
 	}
 	return codec.Raw(v.Codec(), p.bytes(v.Bytes()))
 }
 
-func (p *plainer) values(m map[string]codec.Value) {
+func (p *plainConverter) values(m map[string]codec.Value) {
 	for key, v := range m {
 		m[key] = p.value(v)
 	}
@@ -99,7 +101,7 @@ func (p *plainer) values(m map[string]codec.Value) {
 
 // spliced converts the values of splices and the arguments of c that they point into. It converts the bytes
 // between their ranges separately, to learn where the ranges move.
-func (p *plainer) spliced(c *Command, splices []Splice) {
+func (p *plainConverter) spliced(c *Command, splices []Splice) {
 	var data []byte // the start of the converted argument
 	copied := 0     // bytes of the original that data covers
 	for i := range splices {
@@ -114,17 +116,21 @@ func (p *plainer) spliced(c *Command, splices []Splice) {
 		}
 		data = append(data, p.bytes(arg.Bytes()[copied:s.Start])...)
 		placeholder := p.bytes(arg.Bytes()[s.Start:s.End])
-		copied, s.Start, s.End = s.End, len(data), len(data)+len(placeholder)
+		copied = s.End
+		s.Start = len(data)
+		s.End = len(data) + len(placeholder)
 		data = append(data, placeholder...)
 		if i+1 < len(splices) && splices[i+1].Arg == s.Arg && splices[i+1].Kwarg == s.Kwarg {
 			continue
 		}
-		if arg = codec.Raw(arg.Codec(), append(data, arg.Bytes()[copied:]...)); s.Arg >= 0 { // the caller converts the rest
+		arg = codec.Raw(arg.Codec(), append(data, arg.Bytes()[copied:]...))
+		if s.Arg >= 0 { // the caller converts the rest
 			c.Args[s.Arg] = arg
 		} else {
 			c.Kwargs[s.Kwarg] = arg
 		}
-		data, copied = nil, 0
+		data = nil
+		copied = 0
 	}
 }
 

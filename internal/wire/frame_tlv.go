@@ -14,19 +14,27 @@ import "encoding/binary"
 // A writer makes one pass, and runs the body of each field that is present. A reader needs further passes only for tags
 // that are repeated, unknown or in another order.
 type tlvList struct {
-	sections bool   // as in GOSSIP: they fill the frame and have no count, and any may be skipped
-	begun    bool   // the first pass
-	matched  bool   // a reader has found a field in this pass
-	count    int    // of the TLVs that have been written, or are still to be read; a reader of sections has 1 or 0
-	countAt  int    // a writer's offset of the count
-	seen     uint64 // bitmask of the tags that have been read
-	next     uint64 // the tag that a reader comes to next; 0 if there is none, or it is malformed
+	// sections selects the form of GOSSIP, whose TLVs fill the frame and have no count. A receiver may skip any of them.
+	sections bool
+	started  bool // The first pass has started.
 
-	// Of the current TLV.
-	tag   uint64 // 0 if there is none
+	// count is the number of TLVs that a writer has written, or that a reader has yet to read. A reader of sections
+	// cannot know that number, so it keeps count at 1 until its data ends.
+	count int
+
+	// tag and tagAt are the tag and the offset of the current TLV. tag is 0 before the first.
+	tag   uint64
 	tagAt int
-	start int    // the size of a writer's frame before the value
-	outer []byte // a reader's data around the value
+
+	// Only a writer uses these.
+	countAt int // the offset of the count, which is filled in at the end
+	start   int // the size of the frame before the current value
+
+	// Only a reader uses these. While outer is not nil, the reader's data ends with the current value.
+	outer   []byte // the data around the current value
+	next    uint64 // the tag after the current TLV; 0 if there is none, or it is malformed
+	seen    uint64 // a bitmask of the tags that have been read
+	matched bool   // This pass has read a field.
 }
 
 // beginTLVs starts a list.
@@ -50,10 +58,10 @@ func (c *coder) beginSections() {
 
 // nextPass reports whether the layout has to run, or else ends the list. It must stay small enough to be inlined.
 func (c *coder) nextPass() bool {
-	if c.tlvs.begun {
+	if c.tlvs.started {
 		return c.endPass()
 	}
-	c.tlvs.begun = true
+	c.tlvs.started = true
 	return true
 }
 

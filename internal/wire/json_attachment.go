@@ -29,7 +29,7 @@ func HasAttachments(message []byte) bool { return len(message) > 0 && message[0]
 type attachment struct {
 	pointer string
 	data    []byte
-	size    int // of data without its marks
+	size    int // the size of data without its marks
 }
 
 var (
@@ -41,7 +41,7 @@ var (
 type attacher struct {
 	enabled bool // otherwise all values are converted to JSON
 	list    []attachment
-	size    int       // of all attachments
+	size    int       // the total size of the attachments
 	rest    *[][]byte // if not nil, takes the end of the message from its first large piece on, which is then not copied
 }
 
@@ -58,11 +58,11 @@ func (p position) pointer() string {
 	return p.parent + "/" + pointerEscaper.Replace(p.key)
 }
 
-// appendValue appends what stands for v in the JSON text: v in JSON, or null if v is attached. room is as
+// appendValue appends what stands for v in the JSON text: v in JSON, or null if v is attached. limit is as
 // for appendJSON.
-func (a *attacher) appendValue(dst []byte, v codec.Value, at position, room int) ([]byte, error) {
+func (a *attacher) appendValue(dst []byte, v codec.Value, at position, limit int) ([]byte, error) {
 	if !a.enabled || !isCBOR(v) {
-		return appendCheckedJSON(dst, v, room)
+		return appendCheckedJSON(dst, v, limit)
 	}
 	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked
 		return dst, err

@@ -29,7 +29,8 @@ func DecodeAttachedRequest(data []byte) (*Request, error) {
 	case "":
 		r.Attachments = true
 	case codec.CBOR{}.Name():
-		r.Attachments, r.Accept = true, accept
+		r.Attachments = true
+		r.Accept = accept
 	case codec.JSON{}.Name():
 	default:
 		return nil, errorf(rpcerr.InvalidRequest, `field "accept" must be "json" or "cbor", not %q`, truncate(accept))
@@ -113,7 +114,8 @@ func (d *jsonReader) split(data []byte) error {
 	d.text = data[attachmentPrefix:end:end]
 	d.attached = data[end:]
 	if len(data) > maxUnchangedMessage && len(d.text) < len(d.attached) {
-		d.text, d.whole = bytes.Clone(d.text), data
+		d.text = bytes.Clone(d.text)
+		d.whole = data
 	}
 	return nil
 }
@@ -122,10 +124,10 @@ func (d *jsonReader) split(data []byte) error {
 func (d *jsonReader) attachmentField(key []byte, v codec.Value) bool {
 	switch string(key) {
 	case "cbor":
-		if !d.listed.IsNull() {
+		if !d.attachmentList.IsNull() {
 			d.err = attachmentError(`field "cbor" is duplicated`)
 		}
-		d.listed = v
+		d.attachmentList = v
 	case "accept":
 		if !d.accept.IsNull() {
 			d.err = errorf(rpcerr.InvalidRequest, `field "accept" must be one string`)
@@ -139,9 +141,9 @@ func (d *jsonReader) attachmentField(key []byte, v codec.Value) bool {
 
 // attach validates each attachment and passes it to put, which reports whether its pointer is valid.
 func (d *jsonReader) attach(put func(pointer string, v codec.Value) bool) (err error) {
-	entries := jsonReader{text: d.listed.Bytes()}
+	entries := jsonReader{text: d.attachmentList.Bytes()}
 	rest := d.attached
-	if !d.listed.IsNull() && entries.list(0, func(_, i int) int {
+	if !d.attachmentList.IsNull() && entries.list(0, func(_, i int) int {
 		pointer, size, end := entries.attachmentEntry(i)
 		switch {
 		case end < 0:

@@ -185,7 +185,8 @@ func checkID(u string) error {
 		return errorf(rpcerr.InvalidRequest, "field %q is missing or empty", "u")
 	}
 	b := fieldChecker{}
-	if b.atMost("u", len(u), MaxID, "bytes"); b.err != nil {
+	b.atMost("u", len(u), MaxID, "bytes")
+	if b.err != nil {
 		return b.err
 	}
 	return nil
