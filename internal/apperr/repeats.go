@@ -46,6 +46,9 @@ func (e entry) text() string {
 
 // repeatsOf returns the detail "wraps_more" for err, whose first error of each code is in first.
 func repeatsOf(err error, first carried) (repeats []any) {
+	if !first.mayRepeat() {
+		return nil
+	}
 	candidates := candidatesIn(err)
 	if len(candidates) < 2 {
 		return nil
@@ -69,6 +72,16 @@ func repeatsOf(err error, first carried) (repeats []any) {
 		repeats = append(repeats, e.object())
 	}
 	return repeats
+}
+
+// mayRepeat reports whether errors with one of the codes can differ. Most errors have only a code, and need no search.
+func (c carried) mayRepeat() bool {
+	for code, data := range c {
+		if data != nil || IsRegistered(code) {
+			return true
+		}
+	}
+	return false
 }
 
 // candidatesIn returns a function for each error in err's tree that may have data. The function encodes the error, which
