@@ -17,7 +17,7 @@ import (
 type account struct {
 	controller *Controller
 	quota      *Quota
-	key        functionKey
+	key        accountKey
 	forecast   forecast
 	charged    int64 // the bytes that this account has added to quota.results
 
@@ -36,6 +36,17 @@ type account struct {
 	timer *time.Timer
 }
 
+// An accountKey identifies an account within its quota; see [Payer].
+type accountKey struct {
+	function functionKey
+	caller   CallerKey
+	depth    int
+}
+
+func (k accountKey) withoutCaller() accountKey {
+	return accountKey{function: k.function, depth: k.depth}
+}
+
 // A round counts those calls of one group that have not ended; see account.
 type round struct {
 	granted int64 // calls that hold a reservation
@@ -46,16 +57,16 @@ type round struct {
 const maxIdleAccounts = 64
 
 // accountOf returns the account of a client for a function, which it opens if necessary.
-func (c *Controller) accountOf(quota *Quota, key functionKey) *account {
+func (c *Controller) accountOf(quota *Quota, key accountKey) *account {
 	a := quota.accounts[key]
 	if a == nil {
 		a = &account{controller: c, quota: quota, key: key, since: time.Now()}
 		a.forecast.size = min(guessedSize, c.resultLimit(nodeResultDivisor*minFirstCalls))
 		if quota.accounts == nil {
-			quota.accounts = make(map[functionKey]*account)
+			quota.accounts = make(map[accountKey]*account)
 		}
 		quota.accounts[key] = a
-		quota.accountsInBucket(key).Add(1)
+		quota.accountsInBucket(key.function).Add(1)
 	}
 	a.adoptNodeEstimate()
 	return a
@@ -83,7 +94,7 @@ func (a *account) adoptNodeEstimate() {
 	if f.source == ownResults {
 		return
 	}
-	e, called := a.controller.results.sizes.get(a.key)
+	e, called := a.controller.results.sizes.get(a.key.function)
 	knownAndIdle := called && a.calls() == 0
 	improvesGuess := f.source == guess && e.size > 0
 	if knownAndIdle || improvesGuess {
@@ -114,27 +125,29 @@ func (a *account) hasBudget() bool {
 	if a.forecast.size == 0 {
 		return true
 	}
-	if a.quota.forGraphs && a.calls() == 0 { // avoids a deadlock; see Controller.GraphQuota
-		return true
+	if a.quota.graphs != nil {
+		return a.graphHasBudget()
 	}
-	if !a.clientHasBudget(a.calls()) {
-		return false
-	}
-
-	// All of a client's functions share twice its budget. An account stops once it has reserved as much as remains
-	// free.
-	reserved := a.calls() * a.forecast.size
-	restOfClient := a.quota.results - a.charged
-	if restOfClient+2*reserved >= 2*a.limit() {
+	// All of a client's accounts share twice its budget.
+	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.quota.results) {
 		return false
 	}
 
 	// Likewise, an account leaves as much of the node's budget free as it has reserved, up to a fixed fraction. The
 	// node's total is corrected first, because the forecast may have changed since the account was last charged.
 	c := a.controller
+	reserved := a.calls() * a.forecast.size
+	restOfClient := a.quota.results - a.charged
 	nodeUsed := c.results.bytes + cappedChange(restOfClient+reserved, reserved-a.charged, c.maxResultShare())
 	headroom := min(reserved, c.resultLimit(nodeResultDivisor*headroomDivisor))
 	return nodeUsed+headroom < c.resultLimit(nodeResultDivisor)
+}
+
+// leavesHalfOf reports whether the account has reserved less of a shared budget than remains free. used is what all
+// accounts have charged to that budget, including this one.
+func (a *account) leavesHalfOf(budget, used int64) bool {
+	others := used - a.charged
+	return others+2*a.calls()*a.forecast.size < budget
 }
 
 // grant lets the call of r start, and counts it in the round that is open to new calls.
@@ -223,9 +236,9 @@ func (a *account) onTimeout() {
 	if a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout() {
 		if a.forecast.source != ownResults && !a.forecast.hasResult {
 			// The predicted results did not come. Lower the node's estimate, or other clients would wait in vain too.
-			e, _ := c.results.sizes.get(a.key)
+			e, _ := c.results.sizes.get(a.key.function)
 			e.size /= timeoutDecay
-			c.results.sizes.set(a.key, c.ifLarge(e))
+			c.results.sizes.set(a.key.function, c.ifLarge(e))
 		}
 		if a.waiting.Len() > 0 {
 			a.unblockedAt = time.Now()
@@ -251,6 +264,9 @@ func (a *account) restore(e estimate) {
 func (a *account) reconcile() {
 	charge := a.calls() * a.forecast.size
 	a.controller.addResults(a.quota, charge-a.charged)
+	if usage := a.quota.graphs; usage != nil {
+		usage.add(a.key, charge-a.charged)
+	}
 	a.charged = charge
 
 	waitingAccounts := &a.controller.results.waiting
@@ -272,21 +288,50 @@ func (a *account) reconcile() {
 		a.timer.Stop()
 	}
 
-	idle := a.calls() == 0 && a.queued == nil
-	if !idle || a.worthKeeping() {
-		return
+	switch {
+	case !a.isIdle():
+	case !a.worthKeeping():
+		a.forget()
+	case a.quota.hasTooManyAccounts():
+		a.evict()
 	}
+}
+
+func (a *account) isIdle() bool { return a.calls() == 0 && a.queued == nil }
+
+func (q *Quota) hasTooManyAccounts() bool {
+	if q.graphs != nil {
+		return len(q.accounts) > maxIdleGraphAccounts
+	}
+	return len(q.accounts) > maxIdleAccounts
+}
+
+// evict forgets a random account of the same quota if that is idle, and otherwise the idle account a. Callers come and go,
+// so always forgetting the latest account would leave only those of callers that have gone.
+func (a *account) evict() {
+	victim := a
+	for _, other := range a.quota.accounts {
+		if other.isIdle() {
+			victim = other
+		}
+		break
+	}
+	victim.forget()
+}
+
+// forget removes an idle account from its quota.
+func (a *account) forget() {
 	if a.quota.accounts[a.key] == a { // an expired reservation may refer to an account that is already forgotten
 		delete(a.quota.accounts, a.key)
-		a.quota.accountsInBucket(a.key).Add(-1)
+		a.quota.accountsInBucket(a.key.function).Add(-1)
 	}
 }
 
 // worthKeeping reports whether an idle account adds to the node's estimate: either this client's results are large, or
 // they are small although the node does not expect that.
 func (a *account) worthKeeping() bool {
-	if a.forecast.source != ownResults || len(a.quota.accounts) > maxIdleAccounts {
+	if a.forecast.source != ownResults {
 		return false
 	}
-	return a.forecast.size > 0 || !a.controller.results.sizes.isSmall(a.key)
+	return a.forecast.size > 0 || !a.controller.results.sizes.isSmall(a.key.function)
 }

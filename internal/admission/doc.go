@@ -25,7 +25,7 @@
 // A call that is expected to return a large result needs a [Reservation], and waits while the budget for results is
 // used up. An account holds the reservations of one client for one function, and its forecast predicts their size.
 //
-// Read results.go, then account.go and forecast.go.
+// Read results.go, then account.go, forecast.go and graphs.go.
 //
 // # Concurrency
 //

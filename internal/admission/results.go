@@ -28,6 +28,17 @@ type resultBudget struct {
 	waiting list.List   // the *accounts that have waiting calls, in round-robin order
 }
 
+// A Payer says whose budget a result uses. The calls of a function queue behind each other only if they have equal payers.
+type Payer struct {
+	Quota  *Quota
+	Caller CallerKey // tells apart the senders that share Quota; may be 0
+	Depth  int       // the nesting depth of the request, if Quota is the result of [Controller.GraphQuota]
+}
+
+func (p Payer) accountFor(function functionKey) accountKey {
+	return accountKey{function, p.Caller, p.Depth}
+}
+
 // A Reservation is a call's share of the budget for results. A nil *Reservation is valid and empty.
 type Reservation struct {
 	account *account
@@ -52,26 +63,26 @@ const (
 )
 
 // TryReserveResult is like ReserveResult, but reports false instead of queueing the call.
-func (c *Controller) TryReserveResult(quota *Quota, function string) (*Reservation, bool) {
-	return c.reserve(quota, keyOf(function), false)
+func (c *Controller) TryReserveResult(payer Payer, function string) (*Reservation, bool) {
+	return c.reserve(payer, keyOf(function), false)
 }
 
 // ReserveResult asks for the budget of a client's call of function. Unless ready is true, the call must wait for
-// [Reservation.Granted]. The reservation is nil if the call needs none. The caller must release it. quota must not be
-// nil.
-func (c *Controller) ReserveResult(quota *Quota, function string) (r *Reservation, ready bool) {
-	return c.reserve(quota, keyOf(function), true)
+// [Reservation.Granted]. The reservation is nil if the call needs none. The caller must release it. The payer
+// must have a quota.
+func (c *Controller) ReserveResult(payer Payer, function string) (r *Reservation, ready bool) {
+	return c.reserve(payer, keyOf(function), true)
 }
 
 // reserve implements ReserveResult if queue is set, and otherwise TryReserveResult. A call never overtakes the waiting
 // calls of its account, unless it needs no reservation.
-func (c *Controller) reserve(quota *Quota, key functionKey, queue bool) (r *Reservation, ready bool) {
-	if c.expectsSmall(quota, key) {
+func (c *Controller) reserve(payer Payer, key functionKey, queue bool) (r *Reservation, ready bool) {
+	if c.expectsSmall(payer.Quota, key) {
 		return nil, true
 	}
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
-	a := c.accountOf(quota, key)
+	a := c.accountOf(payer.Quota, payer.accountFor(key))
 	defer a.reconcile()
 	if a.forecast.size == 0 {
 		return nil, true
@@ -100,7 +111,7 @@ func (c *Controller) ClientResultSize(quota *Quota, function string) (size int64
 	}
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
-	if a := quota.accounts[key]; a != nil && a.forecast.source == ownResults {
+	if a := quota.accounts[accountKey{function: key}]; a != nil && a.forecast.source == ownResults {
 		return a.forecast.size, true
 	}
 	return 0, false
@@ -172,12 +183,12 @@ type Result struct {
 	Reservation *Reservation  // the call's reservation, not yet released; may be nil
 }
 
-// LearnResult updates the node's estimate for a function, and the client's forecast, with a call's result. quota
-// belongs to the call's client, and may be nil.
-func (c *Controller) LearnResult(quota *Quota, result Result) {
+// LearnResult updates the node's estimate for a function, and the client's forecast, with a call's result. The
+// payer's quota may be nil.
+func (c *Controller) LearnResult(payer Payer, result Result) {
 	key := keyOf(result.Function)
 	large := c.IsLargeResult(result.Size)
-	if !large && c.expectsSmall(quota, key) {
+	if !large && c.expectsSmall(payer.Quota, key) {
 		return
 	}
 	c.results.mu.Lock()
@@ -200,8 +211,8 @@ func (c *Controller) LearnResult(quota *Quota, result Result) {
 		shared.size = fade(shared.size)
 	}
 	c.results.sizes.set(key, c.ifLarge(shared))
-	if quota != nil {
-		a := c.accountOf(quota, key)
+	if payer.Quota != nil {
+		a := c.accountOf(payer.Quota, payer.accountFor(key))
 		a.forecast.observe(e, large)
 		if a.calls() == 0 { // no release will end this round
 			a.endRound(false)

@@ -36,13 +36,13 @@ func (c *caller) of(function string) *caller {
 
 // learn records the result of an earlier call.
 func (c *caller) learn(size int64, elapsed time.Duration) *caller {
-	c.controller.LearnResult(c.quota, admission.Result{Function: c.function, Size: size, Elapsed: elapsed})
+	c.controller.LearnResult(admission.Payer{Quota: c.quota}, admission.Result{Function: c.function, Size: size, Elapsed: elapsed})
 	return c
 }
 
 func (c *caller) call(n int) *caller {
 	for range n {
-		if r, ready := c.controller.ReserveResult(c.quota, c.function); ready {
+		if r, ready := c.controller.ReserveResult(admission.Payer{Quota: c.quota}, c.function); ready {
 			c.running = append(c.running, r)
 		} else {
 			c.waiting = append(c.waiting, r)
@@ -76,7 +76,7 @@ func (c *caller) wantRunning(t *testing.T, n int) {
 func (c *caller) finish(i int, size int64) {
 	r := c.running[i]
 	c.running = slices.Delete(c.running, i, i+1)
-	c.controller.LearnResult(c.quota, admission.Result{Function: c.function, Size: size, Elapsed: time.Hour, Reservation: r})
+	c.controller.LearnResult(admission.Payer{Quota: c.quota}, admission.Result{Function: c.function, Size: size, Elapsed: time.Hour, Reservation: r})
 	r.Release()
 	c.poll()
 }
@@ -109,7 +109,7 @@ func TestUnreadResultsDelayCalls(t *testing.T) {
 		pass(time.Hour)
 		client.wantRunning(t, 0) // unread results never expire
 
-		abandoned, _ := c.ReserveResult(client.quota, "f")
+		abandoned, _ := c.ReserveResult(admission.Payer{Quota: client.quota}, "f")
 		abandoned.Release() // frees nothing, because it had nothing
 		client.wantRunning(t, 0)
 		client.of("small").learn(c.LargeResultThreshold()-1, 0).call(100).wantRunning(t, 100)
@@ -127,7 +127,7 @@ func TestUnreadResultsDelayCalls(t *testing.T) {
 func TestSmallResultsReserveNothing(t *testing.T) {
 	client := newCaller(newController(10, 8*budget)).learn(100, 0)
 	allocations := allocs.PerRun(t, 100, func() {
-		if r, ok := client.controller.TryReserveResult(client.quota, "f"); r != nil || !ok {
+		if r, ok := client.controller.TryReserveResult(admission.Payer{Quota: client.quota}, "f"); r != nil || !ok {
 			t.Error("the call needs a reservation")
 		}
 		client.learn(100, 0)
@@ -217,7 +217,7 @@ func TestQuickFailuresKeepForecast(t *testing.T) {
 	withController(t, func(t *testing.T, c *admission.Controller) {
 		client := newCaller(c).learn(budget, 0)
 		for range 100 {
-			r, _ := c.TryReserveResult(client.quota, "f")
+			r, _ := c.TryReserveResult(admission.Payer{Quota: client.quota}, "f")
 			r.Release()
 		}
 		client.call(10).wantRunning(t, 1)

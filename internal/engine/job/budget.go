@@ -22,7 +22,7 @@ import (
 // runs, and the graph accounts for the result afterwards. Otherwise later commands would wait for budget that only the
 // end of their own graph can free.
 //
-// Each result is reserved on the node that will hold it. The quota method decides which quota pays.
+// Each result is reserved on the node that will hold it. The payer method decides which quota pays.
 type Budget struct {
 	job *Job
 	// relay is the quota of the node that forwarded the request. It may be nil.
@@ -101,8 +101,8 @@ func (b *Budget) handBackSize(cmd *wire.Command) int64 {
 func (b *Budget) Expect(cmd *wire.Command, size int64) {
 	// The size comes from another node, so it is capped.
 	size = min(size, b.job.Node.Config.MaxInFlightBytes)
-	quota, _ := b.quota()
-	b.job.Admission.LearnResult(quota, admission.Result{Function: cmd.Function, Size: size})
+	payer, _ := b.payer()
+	b.job.Admission.LearnResult(payer, admission.Result{Function: cmd.Function, Size: size})
 }
 
 // readerQuota returns the quota of the client or relay that reads the response from a connection. It returns nil if
@@ -117,23 +117,25 @@ func (b *Budget) readerQuota() *admission.Quota {
 	return b.relay
 }
 
-// quota returns the quota in which results are reserved and their sizes are recorded, or nil. reserves reports whether
-// calls need a reservation.
-func (b *Budget) quota() (quota *admission.Quota, reserves bool) {
+// payer returns the payer for whom results are reserved and their sizes are recorded. Its quota may be nil. reserves
+// reports whether calls need a reservation.
+func (b *Budget) payer() (payer admission.Payer, reserves bool) {
 	j := b.job
-	reader := b.readerQuota()
+	reader := admission.Payer{Quota: b.readerQuota()}
 	partOfGraph := !j.IsSingle() || j.Request.LeaseThreshold > 0
 	switch {
-	case reader != nil && b.relay == nil:
-		// A client of this node pays for its own results.
+	case reader.Quota != nil && b.relay == nil:
+		// A client of this node pays for its own results. Its other requests do not queue behind its batches.
+		if j.isBatch {
+			reader.Caller = j.CallerKey()
+		}
 		return reader, true
 	case b.relay != nil && b.relay.Congested():
 		// Unread results are piling up on the relay's connection, so its calls must wait here too.
 		return reader, true
 	case partOfGraph:
-		// The graph was sent in process, or was forwarded with results that stay here. Such graphs share one quota for
-		// each nesting depth.
-		return j.Admission.GraphQuota(j.Request.Nesting.Depth()), true
+		// The graph was sent in process, or was forwarded with results that stay here.
+		return admission.Payer{Quota: j.Admission.GraphQuota(), Caller: j.CallerKey(), Depth: j.Request.Nesting.Depth()}, true
 	}
 	// A single call that was forwarded or sent in process needs no reservation. A relay has already reserved for each
 	// of its clients, who must not delay each other here. A call in process is limited by its caller.
@@ -150,11 +152,11 @@ func (b *Budget) streams(cmd *wire.Command) bool {
 // earlier reservation of cmd. It reports true without reserving if the command needs no reservation.
 func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	b.Release(cmd)
-	quota, reserves := b.quota()
+	payer, reserves := b.payer()
 	if !reserves || b.streams(cmd) {
 		return true
 	}
-	r, ok := b.job.Admission.TryReserveResult(quota, cmd.Function)
+	r, ok := b.job.Admission.TryReserveResult(payer, cmd.Function)
 	b.hold(cmd, r)
 	return ok
 }
@@ -166,8 +168,8 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	if size := b.handBackSize(cmd); size > 0 {
 		return wire.ResendError(size)
 	}
-	quota, _ := b.quota()
-	r, ready := b.job.Admission.ReserveResult(quota, cmd.Function)
+	payer, _ := b.payer()
+	r, ready := b.job.Admission.ReserveResult(payer, cmd.Function)
 	if !ready {
 		b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
 	}
@@ -239,8 +241,8 @@ func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
 // streams and leased results, for which v does not hold the data.
 func (b *Budget) Record(cmd *wire.Command, v codec.Value, elapsed time.Duration) {
 	if !b.streams(cmd) && wire.LeaseOf(v) == nil {
-		quota, _ := b.quota()
-		b.job.Admission.LearnResult(quota, admission.Result{
+		payer, _ := b.payer()
+		b.job.Admission.LearnResult(payer, admission.Result{
 			Function: cmd.Function, Size: int64(len(v.Bytes())), Elapsed: elapsed, Reservation: b.reservation(cmd),
 		})
 	}

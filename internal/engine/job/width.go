@@ -15,8 +15,7 @@ type widths struct {
 // wait in [FanOutQueues] when the function is busy.
 func (j *Job) IsWide(function string) bool {
 	commands := j.Request.Commands
-	// Each level of the graph has at least one command. With few commands beyond that, few can run at once.
-	if len(commands)-j.Plan.Levels < wideRequest {
+	if j.hasFewParallelCommands() {
 		return false
 	}
 	w := &j.widths
@@ -27,4 +26,20 @@ func (j *Job) IsWide(function string) bool {
 		}
 	})
 	return w.byFunction[function] > wideRequest
+}
+
+// hasFewParallelCommands reports whether only a few commands can run at once. Each level of the graph has at least one
+// command, so only those beyond that number can have a concurrent one.
+func (j *Job) hasFewParallelCommands() bool {
+	return len(j.Request.Commands)-j.Plan.Levels < wideRequest
+}
+
+// mayRunManyCalls reports whether the request has many parallel commands, or a fan-out.
+func (j *Job) mayRunManyCalls() bool {
+	for i := range j.Request.Commands {
+		if j.Request.Commands[i].FansOut() {
+			return true
+		}
+	}
+	return !j.hasFewParallelCommands()
 }
