@@ -17,6 +17,7 @@ import (
 	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/put"
+	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -295,6 +296,9 @@ func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
 		return unencodable("the fallback", err)
 	}
 	v, err := outgoing.Encode(e.codec, f.value, outgoing.Literal)
+	if err == nil && v.Codec() != e.codec && e.fallbackFieldsNeedCBOR() {
+		v, err = outgoing.Encode(e.codec, f.value, outgoing.Template)
+	}
 	if err == nil && hasPlaceholder(v) {
 		err = errors.New("a fallback cannot refer to a command's result")
 	}
@@ -303,6 +307,17 @@ func (e *argumentEncoder) encodeFallback(out *wire.Command) error {
 	}
 	ownOptions(out).Optional = &wire.Optional{AfterMS: float64(f.after) / float64(time.Millisecond), Fallback: v}
 	return nil
+}
+
+// fallbackFieldsNeedCBOR reports whether other commands select fields of the fallback that may differ in JSON. They receive
+// such a field without the type of the struct around it.
+func (e *argumentEncoder) fallbackFieldsNeedCBOR() bool {
+	c := e.command
+	t := reflect.TypeOf(c.fallback.value)
+	if t == nil || !traits.Of(t).All.Has(traits.TextInJSON|traits.Number|traits.CBORTags|traits.CBORForm) {
+		return false
+	}
+	return slices.ContainsFunc(c.request.refs, func(r *Ref) bool { return r.command == c })
 }
 
 // ownOptions gives c a copy of its options and returns it. The original belongs to a [Command], which

@@ -1,6 +1,7 @@
 package apperr
 
 import (
+	"errors"
 	"maps"
 	"reflect"
 	"slices"
@@ -94,16 +95,16 @@ func candidatesIn(err error) (candidates []func() entry) {
 		if r, ok := registrationOf(reflect.TypeOf(err)); ok {
 			candidates = append(candidates, func() entry { return entry{r.code, r.encode(err)} })
 		}
-		for _, e := range unregisteredIn(err) {
+		for _, e := range unrestoredIn(err) {
 			candidates = append(candidates, func() entry { return e })
 		}
 	})
 	return candidates
 }
 
-// unregisteredIn returns the errors with data that a public error carries, and that this process does not know. The
-// ones that it knows have been restored, and so are in the tree below err.
-func unregisteredIn(err error) []entry {
+// unrestoredIn returns the errors with data that a public error carries only in its details. Those that this process
+// has registered are in the tree below err instead, unless the application has built err itself.
+func unrestoredIn(err error) []entry {
 	if !rpcerr.IsPublic(err) {
 		return nil
 	}
@@ -111,7 +112,8 @@ func unregisteredIn(err error) []entry {
 	if !ok {
 		return nil
 	}
-	return slices.DeleteFunc(entriesOf(e), func(e entry) bool { return e.data == nil || IsRegistered(e.code) })
+	hasTree := errors.Unwrap(err) != nil
+	return slices.DeleteFunc(entriesOf(e), func(e entry) bool { return e.data == nil || (hasTree && IsRegistered(e.code)) })
 }
 
 // entriesOf returns all application errors that e carries. The first of each code precedes its repeats.

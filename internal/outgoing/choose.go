@@ -43,7 +43,7 @@ func changesInCBOR(x part, use Use) bool {
 	_, found := x.find(traits.ReadsJSON, func(p part) step {
 		switch {
 		case p.traits.Own.Has(traits.ReadsJSON):
-			return stopIf(!survives(p, codec.CBOR{}, codec.JSON{}) && survives(p, codec.JSON{}, codec.JSON{}))
+			return stopIf(arrivesBetterInJSON(p))
 		case hasMarshalCBOR(p):
 			return skip
 		}
@@ -85,30 +85,55 @@ func stopAtChangeInJSON(p part, rejected bool) step {
 		return stopIf(!rejected && !decodesAlike(p.value.Interface()))
 	case own.Has(traits.CBORForm):
 		// A type that only writes its two forms survives neither codec, and loses nothing to JSON.
-		reliesOnCBOR := !traits.EncodesItself(p.value.Type()) || survives(p, codec.CBOR{}, codec.CBOR{})
-		return stopIf(reliesOnCBOR && !survives(p, codec.JSON{}, codec.CBOR{}))
-	case own.Has(traits.CBORTags) && hasFieldInOneCodec(p.value):
+		reliesOnCBOR := !traits.EncodesItself(p.value.Type()) || survives(p, codec.CBOR{})
+		return stopIf(reliesOnCBOR && !survives(p, codec.JSON{}))
+	case own.Has(traits.CBORTags) && hasFieldOnlyInCBOR(p.value):
 		return stop
 	}
 	return descend
 }
 
-// survives reports whether c decodes its encoding of p into an equal value. Equal values may differ in memory, for
-// example in a cached field, so it also accepts one that the codec reference encodes as it encodes p.
-func survives(p part, c, reference codec.Codec) (same bool) {
-	defer func() { _ = recover() }() // a method may not expect a zero receiver; same then stays false
-	x := p.value.Interface()
-	decoded := reflect.New(p.value.Type())
-	data, err := c.Append(nil, x)
-	if err != nil || c.Decode(data, decoded.Interface()) != nil {
+// arrivesBetterInJSON reports whether CBOR delivers p neither as it was sent nor as JSON would. The two differ if the type
+// changes what it decodes, for example by filling in defaults.
+func arrivesBetterInJSON(p part) bool {
+	defer ignorePanic()
+	sent := p.value.Interface()
+	fromCBOR, decodes := roundTrip(sent, codec.CBOR{})
+	if decodes && equal(sent, fromCBOR, codec.JSON{}) {
 		return false
 	}
-	if reflect.DeepEqual(x, decoded.Elem().Interface()) {
+	fromJSON, ok := roundTrip(sent, codec.JSON{})
+	return ok && (!decodes || !equal(fromJSON, fromCBOR, codec.JSON{}))
+}
+
+// survives reports whether c delivers all that CBOR would write of p.
+func survives(p part, c codec.Codec) bool {
+	defer ignorePanic()
+	arrived, ok := roundTrip(p.value.Interface(), c)
+	return ok && equal(p.value.Interface(), arrived, codec.CBOR{})
+}
+
+// roundTrip encodes x, and decodes it into a new variable of the same type.
+func roundTrip(x any, c codec.Codec) (arrived any, ok bool) {
+	defer ignorePanic()
+	decoded := reflect.New(reflect.TypeOf(x))
+	data, err := c.Append(nil, x)
+	ok = err == nil && c.Decode(data, decoded.Interface()) == nil
+	return decoded.Elem().Interface(), ok
+}
+
+// ignorePanic is deferred around trials of a type's methods, which may not expect a zero receiver. The trial then fails.
+func ignorePanic() { _ = recover() }
+
+// equal reports whether got has lost nothing that the codec c carries of want. Equal values may differ in memory, for
+// example in a cached field, so it also compares their encodings.
+func equal(want, got any, c codec.Codec) bool {
+	if reflect.DeepEqual(want, got) {
 		return true
 	}
-	want, wantErr := reference.Append(nil, x)
-	got, _ := reference.Append(nil, decoded.Interface())
-	return wantErr != nil || bytes.Equal(got, want) // c is no worse than a reference that cannot encode x
+	wantData, err := c.Append(nil, want)
+	gotData, _ := c.Append(nil, got)
+	return err != nil || bytes.Equal(gotData, wantData)
 }
 
 // decodesAlike reports whether x arrives in an any as the same value from both codecs.
@@ -123,12 +148,12 @@ func decodesAlike(x any) bool {
 	return reflect.DeepEqual(arrived[0], arrived[1])
 }
 
-// hasFieldInOneCodec reports whether the struct v has data in a field that the tag "-" hides from only one codec.
-func hasFieldInOneCodec(v reflect.Value) bool {
+// hasFieldOnlyInCBOR reports whether the struct v has data in a field that JSON omits, and CBOR does not.
+func hasFieldOnlyInCBOR(v reflect.Value) bool {
 	for _, f := range reflect.VisibleFields(v.Type()) {
 		tag := f.Tag.Get("cbor")
-		inOneCodec := tag != "" && (tag == "-") != (f.Tag.Get("json") == "-")
-		if field, err := v.FieldByIndexErr(f.Index); inOneCodec && err == nil && !field.IsZero() {
+		onlyInCBOR := tag != "" && tag != "-" && f.Tag.Get("json") == "-"
+		if field, err := v.FieldByIndexErr(f.Index); onlyInCBOR && err == nil && !field.IsZero() {
 			return true
 		}
 	}

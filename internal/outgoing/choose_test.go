@@ -54,6 +54,7 @@ func TestValueLeavesCBOROnlyIfItWouldChange(t *testing.T) {
 		{invoice{[]byte{1}, map[string][]*fixedPoint{"a": {nil, new(fixedPoint(155))}}}, "cbor"},
 		{invoice{[]byte{1}, map[string][]*fixedPoint{"a": {nil, new(fixedPoint(150))}}}, "json"},
 		{quotedID{5}, "json"},
+		{beside(onlyInJSON{"x"}), "json"},
 		{indexed{150, map[any]int{"a": 1}}, "json"},
 	} {
 		got := reflect.New(reflect.TypeOf(test.value))
@@ -68,16 +69,12 @@ func TestValueLeavesCBOROnlyIfItWouldChange(t *testing.T) {
 }
 
 func TestValueThatFitsNeitherCodecStaysInCBOR(t *testing.T) {
-	type secret struct {
-		Key string `cbor:"-"`
-	}
 	bytesInCBOR, _ := codec.Encode(codec.CBOR{}, []byte{1})
 	for name, value := range map[string]any{
 		"integers as untyped keys":    beside(map[any]int{1: 2}),
 		"bytes in a Value":            beside(bytesInCBOR),
 		"a struct with bytes, in any": beside[any](struct{ Scan []byte }{[]byte{1}}),
 		"a whole float field, in any": beside[any](struct{ Ratio float64 }{1}),
-		"a field that CBOR omits":     beside(secret{"x"}),
 		"a type that only writes":     beside(sealed{"x"}),
 	} {
 		if v, err := outgoing.Encode(codec.CBOR{}, value, outgoing.Final); err != nil || v.Codec() != (codec.CBOR{}) {
@@ -103,5 +100,29 @@ func TestStructInAnyDoesNotFailALongNumber(t *testing.T) {
 	const want = `{"Data":{"Total":12345678901234567.89,"Scan":"AQ=="}}`
 	if v, err := outgoing.Encode(codec.CBOR{}, envelope, outgoing.Final); string(v.Bytes()) != want {
 		t.Errorf("got %s and error %v, want %s", v, err, want)
+	}
+}
+
+type onlyInJSON struct {
+	Note string `cbor:"-"`
+}
+
+// defaulted never decodes as it was sent without a currency.
+type defaulted struct {
+	Price    fixedPoint
+	Currency string `json:",omitempty"`
+}
+
+func (d *defaulted) UnmarshalJSON(data []byte) error {
+	type plain defaulted
+	d.Currency = "EUR"
+	return json.Unmarshal(data, (*plain)(d))
+}
+
+func TestDefaultsDoNotHideAChange(t *testing.T) {
+	for price, want := range map[fixedPoint]string{150: "json", 155: "cbor"} {
+		if v, err := outgoing.Encode(codec.CBOR{}, defaulted{Price: price}, outgoing.Final); err != nil || v.Codec().Name() != want {
+			t.Errorf("price %d: got %s and error %v, want %s", price, v.Codec().Name(), err, want)
+		}
 	}
 }

@@ -25,8 +25,8 @@ const (
 	// argument. A json.Number keeps all its digits there only as a string, so it is no reason to switch to JSON.
 	Literal
 
-	// Template is the use of an argument into which a node inserts results that may not survive JSON. A result takes the
-	// argument's codec, so the argument switches only if its codec rejects it.
+	// Template is the use of a value into which a node inserts results, or from which it selects fields, that may not
+	// survive JSON. Those parts take the value's codec, so the value switches only if its codec rejects it.
 	Template
 )
 

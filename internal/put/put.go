@@ -39,8 +39,8 @@ func FitsJSON(x any, pointer string) bool {
 	v := reflect.ValueOf(x)
 	for i, key := range path {
 		v = indirect(v)
-		if !v.IsValid() || traits.Of(v.Type()).Own.Has(traits.CBORTags|traits.CBORForm) {
-			return false // the key may exist only in CBOR
+		if !v.IsValid() || !hasKeyInJSON(v.Type(), key) {
+			return false
 		}
 		if v.Kind() == reflect.Map && i == len(path)-1 { // Put may add the entry
 			return outgoing.FitsJSON(v.Type().Elem())
@@ -48,6 +48,15 @@ func FitsJSON(x any, pointer string) bool {
 		v = partOf(v, key)
 	}
 	return v.IsValid() && outgoing.FitsJSON(v.Type())
+}
+
+// hasKeyInJSON reports false if key may exist only in the CBOR form of type t.
+func hasKeyInJSON(t reflect.Type, key string) bool {
+	own := traits.Of(t).Own
+	if own.Has(traits.CBORForm) {
+		return false
+	}
+	return !own.Has(traits.CBORTags) || slices.ContainsFunc(codec.Fields(t), func(f codec.Field) bool { return f.Key == key })
 }
 
 // Reserve makes sure that out has a value to replace at the JSON pointer place. args and kwargs are its arguments

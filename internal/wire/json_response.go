@@ -28,6 +28,9 @@ func appendResponse(dst []byte, r *Response, limit int64, attached *attacher) ([
 		b.literal(`,"r":null,"error":`)
 		b.buf = appendError(b.buf, r.Error)
 		b.literal("}")
+		if b.err != nil && r.Error.Details[rpcerr.DetailRepeats] != nil {
+			return appendResponse(dst, &Response{U: r.U, Error: r.Error.WithoutRepeats()}, limit, attached)
+		}
 		return b.buf, b.err
 	}
 	b.literal(`,"r":{`)

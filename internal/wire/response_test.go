@@ -217,3 +217,11 @@ func TestErrorDetails(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestErrorResponseDropsItsRepeatsToFit(t *testing.T) {
+	e := &rpcerr.Error{Code: 2001, Details: map[string]any{"data": "first", rpcerr.DetailRepeats: []any{strings.Repeat("x", 1000)}}}
+	text, err := wire.AppendResponse(nil, &wire.Response{U: "1", Error: e}, 500)
+	if err != nil || !strings.Contains(string(text), "first") {
+		t.Errorf("got %s and error %v, want a response with the first error", text, err)
+	}
+}

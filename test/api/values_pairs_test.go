@@ -118,7 +118,13 @@ func TestInsertedResultDoesNotDependOnALiteral(t *testing.T) {
 		node.Server().MustRegister("kinds", func(in invoice) string { return fmt.Sprintf("%T %T", in.Scan, in.Extra["scan"]) })
 		r := mpreg.NewRequest()
 		scan := r.Add("echo", []byte("pdf"))
+		type receipt struct {
+			Total specimen.Verbatim
+			Scan  []byte
+		}
+		fallback := r.Add("kinds", "no invoice").Optional(time.Minute, receipt{"12.50", []byte("pdf")})
 		commands := map[*mpreg.Command]string{
+			r.Add("kinds", invoice{Total: "1", Scan: fallback.Field("Scan")}):                                "[]uint8 <nil>",
 			r.Add("kinds", invoice{Total: "12.50", Scan: scan}):                                              "[]uint8 <nil>",
 			r.Add("kinds", invoice{Total: "12.50"}).Put("Scan", scan):                                        "[]uint8 <nil>",
 			r.Add("kinds", invoice{Total: "12.50", Extra: map[string]any{}}).Put("/args/0/Extra/scan", scan): "<nil> []uint8",
