@@ -156,9 +156,9 @@ func TestImageHasRootCertificates(t *testing.T) {
 	}
 }
 
-// TestKubernetesMemory adds up the budgets of a node as docs/operations/deployment.md does.
+// TestKubernetesMemory checks the settings that a node cannot derive from its memory limit.
 func TestKubernetesMemory(t *testing.T) {
-	const kib, mib = 1 << 10, 1 << 20
+	const mib = 1 << 20
 	_, set, _ := readKubernetes(t)
 	pod := set.Spec.Template.Spec
 	node := pod.Containers[0]
@@ -171,23 +171,12 @@ func TestKubernetesMemory(t *testing.T) {
 		}
 		return quantity.Value()
 	}
-	inFlight, soft, hard := setting("MPREG_MAX_IN_FLIGHT_BYTES"), setting("GOMEMLIMIT"), node.Resources.Limits.Memory().Value()
-	sum := 32*mib + 3*inFlight + 2*setting("MPREG_LEASE_MEMORY_BYTES") +
-		64*kib*setting("MPREG_MAX_LINKS") + 96*kib*setting("MPREG_MAX_IN_FLIGHT")
-	if sum > soft || soft > hard/10*9 {
-		t.Errorf("want the budgets (%d MiB) <= GOMEMLIMIT (%d MiB) <= 90%% of the limit (%d MiB)", sum/mib, soft/mib, hard/mib)
+	limit := node.Resources.Limits.Memory().Value()
+	if graph := 32*mib + 3*setting("MPREG_MAX_PARALLEL")*8*mib; graph > limit/10*8 {
+		t.Errorf("a first graph with results of 8 MiB may need %d MiB, want at most 80%% of the limit of %d MiB", graph/mib, limit/mib)
 	}
-	if graph := 32*mib + 3*setting("MPREG_MAX_PARALLEL")*8*mib + setting("MPREG_LEASE_MEMORY_BYTES"); graph > soft {
-		t.Errorf("a graph with results of 8 MiB may need %d MiB, want at most GOMEMLIMIT", graph/mib)
-	}
-	if results := 4 * setting("MPREG_MAX_MESSAGE_BYTES"); results > inFlight {
-		t.Errorf("a request that runs alone may hold %d MiB, more than MPREG_MAX_IN_FLIGHT_BYTES", results/mib)
-	}
-	if setting("MPREG_MAX_IN_FLIGHT_PER_LINK") >= setting("MPREG_MAX_IN_FLIGHT") {
-		t.Error("one connection can take all requests of a node")
-	}
-	if requested := node.Resources.Requests.Memory().Value(); requested < sum {
-		t.Errorf("the pod requests %d MiB and may use %d MiB", requested/mib, sum/mib)
+	if requested := node.Resources.Requests.Memory().Value(); requested < limit {
+		t.Errorf("the pod requests %d MiB, want the %d MiB that it may use", requested/mib, limit/mib)
 	}
 	i := slices.IndexFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == "tmp" })
 	tmp, spill := pod.Volumes[i].EmptyDir, 2*setting("MPREG_MAX_LEASE_BYTES")

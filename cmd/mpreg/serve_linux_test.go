@@ -138,3 +138,18 @@ func childrenOf(pid int) (names string) {
 	}
 	return names
 }
+
+func TestServeFollowsItsMemoryLimit(t *testing.T) {
+	testkit.Large(t)
+	for given, wantSet := range map[string]bool{"": true, "off": false, "1GiB": false} {
+		node := &nodeProcess{Cmd: exec.CommandContext(t.Context(), "prlimit", "--data=2000000000", build(t), "serve", "--port", "0"), t: t}
+		node.Env = append(os.Environ(), "GOMEMLIMIT="+given)
+		node.Stderr = &node.log
+		testkit.Must(t, node.Start())
+		t.Cleanup(func() { _ = node.Wait() })
+		node.awaitLog("memory limit found")
+		if got := strings.Contains(node.log.String(), "set GOMEMLIMIT"); got != wantSet {
+			t.Errorf("with GOMEMLIMIT=%s, the node has set its own: %v, want %v", given, got, wantSet)
+		}
+	}
+}

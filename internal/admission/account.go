@@ -129,7 +129,7 @@ func (a *account) hasBudget() bool {
 		return a.graphHasBudget()
 	}
 	// All of a client's accounts share twice its budget.
-	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.quota.results) {
+	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.quota.results) || !a.hasHeadroom() {
 		return false
 	}
 
@@ -155,6 +155,7 @@ func (a *account) grant(r *Reservation) {
 	r.state = granted
 	r.since = time.Now()
 	r.round = a.round
+	r.expected = a.forecast.size
 	if a.closed {
 		r.round++
 	} else {
@@ -267,6 +268,7 @@ func (a *account) reconcile() {
 	if usage := a.quota.graphs; usage != nil {
 		usage.add(a.key, charge-a.charged)
 	}
+	a.controller.results.computing += charge - a.charged
 	a.charged = charge
 
 	waitingAccounts := &a.controller.results.waiting

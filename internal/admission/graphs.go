@@ -52,5 +52,5 @@ func (a *account) graphHasBudget() bool {
 	}
 	shared := 2 * a.limit()
 	fitsReserve := a.key.depth > 0 && a.leavesHalfOf(shared>>(a.key.depth+1), usage.byDepth[a.key.depth])
-	return fitsReserve || a.leavesHalfOf(shared, a.quota.results)
+	return (fitsReserve || a.leavesHalfOf(shared, a.quota.results)) && a.hasHeadroom()
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/memlimit"
 )
 
 // A resource is near its limit from nearLimit of it, and critical from atLimit.
@@ -41,8 +42,8 @@ func (m *Monitor) resources() []resource {
 	cfg, root := &m.Node.Config, os.DirFS("/")
 	running, bytes := m.Admission.Usage()
 	list := []resource{
-		{"memory", "Memory", " MiB", mebibytes(cgroupMemory(root))},
-		{"process_memory", "The memory of the process (ulimit)", " MiB", mebibytes(processMemory(root, "self"))},
+		{"memory", "Memory", " MiB", mebibytes(closest(memlimit.Cgroups(root)))},
+		{"process_memory", "The memory of the process (ulimit)", " MiB", mebibytes(closest(memlimit.Ulimits(root, "self")))},
 		{"heap", "The Go heap (GOMEMLIMIT)", " MiB", mebibytes(liveHeap())},
 		{"file_descriptors", "The number of file descriptors", "", fileDescriptors(root, "self")},
 		{"links", "The number of connections (MPREG_MAX_LINKS)", "", usage{int64(m.Sessions.Len()), int64(cfg.MaxLinks)}},
@@ -53,7 +54,7 @@ func (m *Monitor) resources() []resource {
 		pid := strconv.Itoa(id)
 		worker := "worker " + command + " (pid " + pid + ")"
 		list = append(list,
-			resource{"worker_memory", "The memory of " + worker, " MiB", mebibytes(processMemory(root, pid))},
+			resource{"worker_memory", "The memory of " + worker, " MiB", mebibytes(closest(memlimit.Ulimits(root, pid)))},
 			resource{"worker_file_descriptors", "The number of file descriptors of " + worker, "", fileDescriptors(root, pid)})
 	}
 	return list

@@ -3,6 +3,8 @@ package symptom
 import (
 	"testing"
 	"testing/fstest"
+
+	"github.com/mpreg/mpreg/internal/memlimit"
 )
 
 func TestCgroupMemory(t *testing.T) {
@@ -21,7 +23,7 @@ func TestCgroupMemory(t *testing.T) {
 		for path, text := range files {
 			root[path] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := cgroupMemory(root); (got == usage{90, 100}) == (name == "no limit") {
+		if got := closest(memlimit.Cgroups(root)); (got == usage{90, 100}) == (name == "no limit") {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}

@@ -65,6 +65,26 @@ func largeResultOfOthers(c *cell) {
 	}
 }
 
+func graphBesideBatch(c *cell) {
+	const size = 72 << 10
+	c.ownCluster(mpreg.Config{MaxInFlightBytes: 1 << 20, MaxParallel: 10})
+	pairs := func(n int, key string, size int) request {
+		r := graph()
+		for i := range n {
+			name := strconv.Itoa(i)
+			r.commands = append(r.commands, step("fill"+name, "block-then-fill", key, size), step("copy"+name, "identity", ref{"fill" + name}))
+		}
+		return r
+	}
+	other, quick, slow := c.otherCaller(), c.newProbe(), c.newProbe()
+	quick.release()
+	c.wantJSON(other(c.ctx, pairs(1, quick.key, size)).Err, nil)
+	c.requests.Go(func() { other(c.ctx, pairs(10, slow.key, size)) })
+	testkit.Within(c, "the start of the batch", slow.started)
+	c.wantJSON(c.do(pairs(1, quick.key, 1)).Err, nil)
+	slow.release()
+}
+
 // mixedSizes has results that are inlined, pooled and chunked, whose memory others reuse.
 func mixedSizes(c *cell) {
 	sizes := []int{3, 5 << 10, 40 << 10, 70 << 10, 200 << 10}

@@ -85,6 +85,7 @@ var scenarios = []scenario{
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
 	{"graph/misspelled-put", misspelledPut, "A `Put` into a nested field that does not exist is `invalid_argument`, not executed."},
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
+	{"graph/beside-batch", graphBesideBatch, "A small graph runs while another caller's batch of large results waits for memory."},
 	{"graph/after", graphOrder, "A command starts only when its predecessor has succeeded, and both results are returned."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
 	{"graph/chain-failure", chainFailure, "A failure within a chain names its command, and repeats or starts no other."},

@@ -10,4 +10,8 @@
 // completes while the nodes drain. To upload 10 GiB and print each process's peak resident memory:
 //
 //	go test ./test/memorytest -run Upload -v -upload.mib=10240
+//
+// It also overloads nodes that have default settings and a hard memory limit. For ten times their memory:
+//
+//	go test ./test/memorytest -run HardLimit -v -limit.times=10 -limit.mib=1024
 package memorytest

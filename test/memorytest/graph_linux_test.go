@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,25 +16,26 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestWideGraphInRealProcesses loads 200 parts of 8 MiB on a new node with the budgets of deploy/kubernetes.yaml. The first
+// TestWideGraphInRealProcesses loads 200 parts of 8 MiB on a new node with the limits of deploy/kubernetes.yaml. The first
 // loads take so long that many start before the node knows their size.
 func TestWideGraphInRealProcesses(t *testing.T) {
 	testkit.Large(t)
 	manifest, err := os.ReadFile(testkit.Root("deploy", "kubernetes.yaml"))
 	testkit.Must(t, err)
-	for _, setting := range regexp.MustCompile(`name: (MPREG_(?:MAX|LEASE)_\w+|GOMEMLIMIT), value: "?(\w+)`).FindAllStringSubmatch(string(manifest), -1) {
+	for _, setting := range regexp.MustCompile(`name: (MPREG_(?:MAX|LEASE)_\w+), value: "?(\w+)`).FindAllStringSubmatch(string(manifest), -1) {
 		t.Setenv(setting[1], setting[2])
 	}
 	for _, way := range []string{"websocket", "HTTP", "process"} {
 		for _, entry := range []string{"provider", "gateway"} {
 			t.Run(way+" to "+entry, func(t *testing.T) {
-				nodes := []*process{start(t, "provider", "graph")}
+				nodes := []*process{startCommand(t, "provider", "graph", limitedCommand(t, 1024))}
 				url := nodes[0].line()
 				if entry == "gateway" {
-					nodes = append(nodes, start(t, "gateway", "graph", url))
+					nodes = append(nodes, startCommand(t, "gateway", "graph", limitedCommand(t, 1024, url)))
 					url = nodes[1].line()
 				}
 				sendWideGraph(t, way, url, entry)
@@ -80,6 +82,7 @@ func sendWideGraph(t *testing.T, way, url, entry string) {
 
 // serveGraphs runs a node until SIGTERM. It is the gateway if it has a peer.
 func serveGraphs(peers []string) error {
+	debug.SetMemoryLimit(memlimit.Find(os.DirFS("/")).SoftLimit()) // as mpreg serve does
 	cfg, err := mpreg.ConfigFromEnv()
 	if err != nil {
 		return err

@@ -83,13 +83,13 @@ func peakMemory(b *testing.B, s scenario, connect transport) float64 {
 }
 
 // memoryOf returns a field of a process's status, in bytes.
-func memoryOf(b *testing.B, pid int, field string) int64 {
-	b.Helper()
+func memoryOf(tb testing.TB, pid int, field string) int64 {
+	tb.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	testkit.Must(b, err)
+	testkit.Must(tb, err)
 	_, text, _ := strings.Cut(string(status), field+":")
 	var kib int64
 	_, err = fmt.Sscan(text, &kib)
-	testkit.Must(b, err)
+	testkit.Must(tb, err)
 	return kib << 10
 }

@@ -1,21 +1,27 @@
 package memorytest_test
 
 import (
+	"bufio"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// A caller sends a call with one JSON argument, without copying that. It ignores the outcome.
+// A caller sends a call with one JSON argument, without copying that. It reports the outcome to its network.
 type caller func(id int, function string, argument []byte)
 
 // A transport connects a caller.
@@ -24,13 +30,14 @@ type transport func(context.Context, *network) (caller, error)
 var transports = map[string]transport{"binary": connectBinary, "json": connectJSON, "http": connectHTTP}
 
 func connectBinary(ctx context.Context, n *network) (caller, error) {
-	c := mpreg.NewClient(n.url, mpreg.WithDialer(n.dial))
+	c := mpreg.NewClient(n.url, mpreg.WithDialer(n.dial), mpreg.WithLogger(testkit.Quiet), mpreg.Timeout(time.Hour))
 	n.callers.Go(func() {
 		<-ctx.Done()
 		_ = c.Close()
 	})
 	return func(_ int, function string, argument []byte) {
-		_, _ = c.Call(ctx, function, codec.Raw(codec.JSON{}, argument))
+		_, err := c.Call(ctx, function, codec.Raw(codec.JSON{}, argument))
+		n.report(err)
 	}, c.Ready(ctx)
 }
 
@@ -39,7 +46,16 @@ func connectJSON(ctx context.Context, n *network) (caller, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.callers.Go(func() { _, _ = io.Copy(io.Discard, ws.NetConn()) })
+	n.callers.Go(func() {
+		for {
+			_, message, err := ws.NextReader()
+			if err != nil {
+				n.report(err)
+				return
+			}
+			n.report(errorIn(message))
+		}
+	})
 	writing := make(chan struct{}, 1) // fake time cannot pass while a goroutine waits for a mutex
 	return func(id int, function string, argument []byte) {
 		writing <- struct{}{}
@@ -59,15 +75,26 @@ const maxHTTPCalls = 400
 func connectHTTP(ctx context.Context, n *network) (caller, error) {
 	host := strings.TrimPrefix(n.url, "ws://")
 	return func(id int, function string, argument []byte) {
-		if id >= maxHTTPCalls {
+		if n.outcome == nil && id >= maxHTTPCalls {
 			return
 		}
 		conn, err := n.dial(ctx, "tcp", host)
 		if err != nil {
+			n.report(err)
 			return
 		}
-		n.callers.Go(func() { _, _ = io.Copy(io.Discard, conn) })
-		_, _ = fmt.Fprintf(conn, "POST /call/%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n", function, host, len(argument))
+		n.callers.Go(func() {
+			response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err == nil {
+				err = errorIn(response.Body)
+				_ = response.Body.Close()
+				if response.Close {
+					_ = conn.Close()
+				}
+			}
+			n.report(err)
+		})
+		_, _ = fmt.Fprintf(conn, "POST /call/%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n", url.PathEscape(function), host, len(argument))
 		_, _ = conn.Write(argument)
 	}, nil
 }
@@ -78,9 +105,32 @@ type network struct {
 	connect func(ctx context.Context, network, addr string) (net.Conn, error)
 	closed  context.Context
 	callers sync.WaitGroup
+	outcome func(error) // may be nil
 
 	stallReads atomic.Bool
 	writeLimit atomic.Int64 // bytes after which a connection stops sending; 0 for no limit
+}
+
+func (n *network) report(err error) {
+	if n.outcome != nil {
+		n.outcome(err)
+	}
+}
+
+// errorIn reads a JSON response, and returns its error. It keeps little of a large result in memory.
+func errorIn(r io.Reader) error {
+	var response struct {
+		Error *struct {
+			Code    int
+			Message string
+		}
+	}
+	_ = json.NewDecoder(io.LimitReader(r, 4<<10)).Decode(&response) // a result may have any form
+	_, err := io.Copy(io.Discard, r)
+	if e := response.Error; e != nil {
+		return &mpreg.Error{Code: mpreg.Code(e.Code), Message: e.Message}
+	}
+	return err
 }
 
 func (n *network) dial(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -38,7 +38,11 @@ type process struct {
 
 func start(t *testing.T, name, role string, args ...string) *process {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	return startCommand(t, name, role, exec.CommandContext(t.Context(), os.Args[0], args...))
+}
+
+func startCommand(t *testing.T, name, role string, cmd *exec.Cmd) *process {
+	t.Helper()
 	cmd.Env, cmd.Stderr = append(os.Environ(), roleVariable+"="+role), t.Output()
 	input, err := cmd.StdinPipe()
 	testkit.Must(t, err)

@@ -27,6 +27,8 @@ func playRole(role string) (err error) {
 	switch role {
 	case "node":
 		err = serve(os.Args[1:])
+	case "limited":
+		err = serveLimited()
 	case "graph":
 		err = serveGraphs(os.Args[1:])
 	default:

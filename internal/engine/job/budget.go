@@ -122,7 +122,6 @@ func (b *Budget) readerQuota() *admission.Quota {
 func (b *Budget) payer() (payer admission.Payer, reserves bool) {
 	j := b.job
 	reader := admission.Payer{Quota: b.readerQuota()}
-	partOfGraph := !j.IsSingle() || j.Request.LeaseThreshold > 0
 	switch {
 	case reader.Quota != nil && b.relay == nil:
 		// A client of this node pays for its own results. Its other requests do not queue behind its batches.
@@ -133,7 +132,7 @@ func (b *Budget) payer() (payer admission.Payer, reserves bool) {
 	case b.relay != nil && b.relay.Congested():
 		// Unread results are piling up on the relay's connection, so its calls must wait here too.
 		return reader, true
-	case partOfGraph:
+	case b.partOfGraph():
 		// The graph was sent in process, or was forwarded with results that stay here.
 		return admission.Payer{Quota: j.Admission.GraphQuota(), Caller: j.CallerKey(), Depth: j.Request.Nesting.Depth()}, true
 	}
@@ -141,6 +140,9 @@ func (b *Budget) payer() (payer admission.Payer, reserves bool) {
 	// of its clients, who must not delay each other here. A call in process is limited by its caller.
 	return reader, false
 }
+
+// partOfGraph reports whether the request is a graph, or a forwarded command whose result stays here.
+func (b *Budget) partOfGraph() bool { return !b.job.IsSingle() || b.job.Request.LeaseThreshold > 0 }
 
 // streams reports whether the result of cmd is a stream. A stream needs no reservation, because it has flow control.
 func (b *Budget) streams(cmd *wire.Command) bool {
@@ -235,6 +237,11 @@ func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.reservations[cmd]
+}
+
+// BeginEncoding is [admission.Controller.BeginEncoding] for the result of cmd.
+func (b *Budget) BeginEncoding(cmd *wire.Command, size int64) *rpcerr.Error {
+	return b.job.Admission.BeginEncoding(size, b.reservation(cmd), !b.partOfGraph())
 }
 
 // Record records the size and duration of cmd's result, so that later reservations expect a similar result. It ignores

@@ -1,0 +1,185 @@
+package admission
+
+import (
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/memlimit"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// This file keeps a process below its hard memory limit. Fixed budgets cannot do that without harm: all of them would have
+// to fit at once, whereas a workload usually needs most of the memory for one. So every decision here has the same form.
+// Work may proceed if the process has the headroom for it, and otherwise only within the small [config.Budgets]. Those keep
+// a node serving when the application itself has filled the memory.
+
+// A Gauge measures the headroom of the process; see [memlimit.Gauge].
+type Gauge interface {
+	Notice(size int64)
+	Headroom(demand int64) memlimit.Headroom
+}
+
+// A hardLimit is what a controller knows about the process's memory limit. It is read-only.
+type hardLimit struct {
+	Gauge
+	config.Budgets
+}
+
+const (
+	// requestOverhead is a generous guess at the memory of a request without its message, and at that of a connection.
+	requestOverhead = 32 << 10
+
+	// resultFactor times the size of a result covers the Go value and its encoding.
+	resultFactor = 2
+
+	// A client that holds at most lightBytes is limited only by the number of requests, so that uploads do not lock it out.
+	lightBytes = 16 << 10
+)
+
+// SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node is configured.
+func (c *Controller) SetHardLimit(g Gauge, b config.Budgets) { c.hard = &hardLimit{g, b} }
+
+// Demand returns a generous guess at the memory of the running requests.
+func (c *Controller) Demand() int64 { return demandOf(c.Usage()) }
+
+func demandOf(running, bytes int64) int64 {
+	return running*requestOverhead + bytes*memlimit.DemandFactor
+}
+
+// headroom requires a hard limit. It takes no lock.
+func (c *Controller) headroom() memlimit.Headroom {
+	return c.hard.Headroom(demandOf(c.running.Load(), c.bytes.Load()))
+}
+
+// notice is [Gauge.Notice], if there is a hard limit. The caller must not hold mu.
+func (c *Controller) notice(size int64) {
+	if c.hard != nil {
+		c.hard.Notice(size)
+	}
+}
+
+// lacksHeadroom reports whether size more bytes would bring the process near its hard limit.
+func (c *Controller) lacksHeadroom(size int64) bool {
+	return c.hard != nil && size > c.headroom().Near
+}
+
+// NearMemoryLimit reports whether the process lacks the headroom for another request or connection.
+func (c *Controller) NearMemoryLimit() bool { return c.lacksHeadroom(requestOverhead) }
+
+// lacksHeadroomForUpload reports whether an upload that has reached size bytes would bring the process near its hard limit.
+func (c *Controller) lacksHeadroomForUpload(size int64) bool {
+	if c.hard == nil {
+		return false
+	}
+	// All that is arriving has yet to be joined into messages. Some admitted messages have yet to be decoded, and so has this.
+	return c.lacksHeadroom(c.buffered.Load() + c.bytes.Load()/2 + size)
+}
+
+// checkBudgets is the check for a new request that lacks headroom. The request holds charged bytes, and needs more. The
+// caller holds mu, and has closed the caches.
+func (c *Controller) checkBudgets(quota *Quota, charged, more int64) *rpcerr.Error {
+	heldByClient := charged
+	if quota != nil {
+		heldByClient = quota.bytes.Load()
+	}
+	switch budgets := c.hard.Budgets; {
+	case c.running.Load() >= budgets.MaxInFlight:
+		return nearLimitError("in_flight", budgets.MaxInFlight, "requests")
+	case heldByClient+more > lightBytes && c.bytes.Load()+more > budgets.MaxInFlightBytes:
+		return nearLimitError("in_flight_bytes", budgets.MaxInFlightBytes, "bytes of requests")
+	}
+	return nil
+}
+
+func nearLimitError(limit string, value int64, what string) *rpcerr.Error {
+	return rpcerr.LimitError(limit, value, rpcerr.ExecutedNo,
+		"the node's process is near its memory limit, and takes only %d %s at once; retry later, or give it more memory", value, what)
+}
+
+// CheckLink returns an error if the process has no memory for a client's connection besides the open ones.
+func (c *Controller) CheckLink(open int) *rpcerr.Error {
+	c.notice(requestOverhead)
+	if c.NearMemoryLimit() && int64(open) >= c.hard.MaxLinks {
+		return nearLimitError("links", c.hard.MaxLinks, "connections")
+	}
+	return nil
+}
+
+// checkAllocation returns an error if a request that has been admitted would endanger the process by allocating size
+// bytes and a margin. It is the last resort, for memory that nothing has reserved. The caller does not hold mu.
+func (c *Controller) checkAllocation(size, margin int64) *rpcerr.Error {
+	if c.hard == nil || size < minLargeResult {
+		return nil
+	}
+	c.hard.Notice(resultFactor * size)
+	encoding := c.results.encoding.Load()
+	if resultFactor*size+margin <= c.headroom().Critical {
+		return nil
+	}
+	// A user who has set MaxInFlightBytes keeps its rule that results may exceed it.
+	derived := c.hard.MaxInFlightBytes < c.node.Config.MaxInFlightBytes
+	if running, bytes := c.Usage(); derived && running > 1 && bytes+encoding > c.hard.MaxInFlightBytes {
+		return nearLimitError("in_flight_bytes", c.hard.MaxInFlightBytes, "bytes of requests and results")
+	}
+	return nil
+}
+
+// BeginEncoding announces that a result of about size bytes will be encoded. Unless it fails, the caller must call
+// EndEncoding afterwards. r is the reservation of the call, or nil. isResponse is false for a result within a call graph.
+//
+// A burst of results that no reservation covers, such as the first ones of a slow function, could kill the process with all
+// of its calls. BeginEncoding fails for those that do not fit.
+func (c *Controller) BeginEncoding(size int64, r *Reservation, isResponse bool) *rpcerr.Error {
+	if c.hard == nil || size < minLargeResult {
+		return nil
+	}
+	var copies int64
+	if isResponse { // the JSON protocol copies each into a message
+		copies = c.results.encoding.Load() + c.results.unread.Load()
+	}
+	if e := c.checkAllocation(size, copies); e != nil && !r.covers(size) {
+		return rpcerr.LimitError("in_flight_bytes", c.hard.MaxInFlightBytes, rpcerr.ExecutedYes,
+			"the function has run, but the node's process is too near its memory limit to send the result; "+
+				"limit the function with MaxConcurrent, or give the process more memory")
+	}
+	c.results.encoding.Add(size)
+	return nil
+}
+
+// EndEncoding undoes BeginEncoding.
+func (c *Controller) EndEncoding(size int64) {
+	if c.hard != nil && size >= minLargeResult {
+		c.results.encoding.Add(-size)
+	}
+}
+
+// covers reports whether r, which may be nil, was granted for a result of roughly this size, and still counts.
+func (r *Reservation) covers(size int64) bool {
+	if r == nil {
+		return false
+	}
+	a := r.account
+	a.controller.results.mu.Lock()
+	defer a.controller.results.mu.Unlock()
+	return a.roundOf(r) != nil && size <= 2*r.expected
+}
+
+// MayKeepLeases reports whether intermediate results of size bytes in total may be in memory. They can go to disk
+// instead, so they leave as much free as they take.
+func (c *Controller) MayKeepLeases(size int64) bool {
+	return !c.lacksHeadroom(size) || size <= c.hard.LeaseMemoryBytes
+}
+
+// mayAddOptional is the same rule for size more bytes that only improve throughput.
+func (c *Controller) mayAddOptional(size int64) bool {
+	total := c.bytes.Load() + size
+	return !c.lacksHeadroom(total) || total <= c.hard.MaxInFlightBytes/4
+}
+
+// hasHeadroom reports whether the process has the memory for another result of the account, besides those that are being
+// computed. Waiting costs less than a rejection, so results leave as much free as they take. The unread ones of the
+// account's own client count twice, so that a slow reader stops before the others do.
+func (a *account) hasHeadroom() bool {
+	c := a.controller
+	computing := c.results.computing + a.forecast.size
+	needed := (resultFactor+1)*computing + c.results.unread.Load() + a.quota.unread.Load()
+	return !c.lacksHeadroom(needed) || c.results.bytes < c.hard.MaxInFlightBytes/nodeResultDivisor
+}

@@ -1,0 +1,105 @@
+package admission_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/memlimit"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// A fixedGauge has the headroom that a test sets.
+type fixedGauge struct{ near, critical int64 }
+
+func (*fixedGauge) Notice(int64) {}
+
+func (g *fixedGauge) Headroom(int64) memlimit.Headroom {
+	return memlimit.Headroom{Near: g.near, Critical: g.critical}
+}
+
+func newLimitedController() (*admission.Controller, *fixedGauge) {
+	c, g := newController(1000, 1<<30), &fixedGauge{1 << 30, 1 << 30}
+	c.SetHardLimit(g, config.Budgets{MaxInFlightBytes: 1 << 20, LeaseMemoryBytes: 1 << 20, MaxInFlight: 3, MaxLinks: 2})
+	return c, g
+}
+
+func TestBudgetsApplyOnlyNearTheHardLimit(t *testing.T) {
+	c, gauge := newLimitedController()
+	heavy, light := c.NewQuota(), c.NewQuota()
+	admit(t, c, admission.External, heavy, 8<<20)
+	admit(t, c, admission.External, heavy, 8<<20).Finish()
+	if !c.MayKeepLeases(8<<20) || !c.TryAddOptional(heavy, 1) || c.CheckLink(100) != nil {
+		t.Error("far from the limit: got a rejection of leases, a window or a connection, want none")
+	}
+
+	gauge.near = 0
+	_, e := c.Admit(admission.External, heavy, 100)
+	wantLimit(t, e, "in_flight_bytes")
+	wantLimit(t, rpcerr.From(c.NewUpload(light).Grow(64<<10)), "in_flight_bytes")
+	wantLimit(t, c.CheckLink(2), "links")
+	if c.MayKeepLeases(8<<20) || c.TryAddOptional(heavy, 1) || !c.MayKeepLeases(1<<20) || c.CheckLink(1) != nil {
+		t.Error("near the limit: want leases, windows and connections exactly within their budgets")
+	}
+	admit(t, c, admission.External, light, 100)
+	admit(t, c, admission.External, light, 100)
+	_, e = c.Admit(admission.External, light, 100)
+	wantLimit(t, e, "in_flight")
+	for _, kind := range []admission.RequestKind{admission.Nested, admission.Fetch, admission.Monitoring} {
+		admit(t, c, kind, nil, 100)
+	}
+
+	gauge.near = 1 << 30
+	admit(t, c, admission.External, heavy, 8<<20)
+}
+
+func TestResultsWaitForHeadroom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 2 << 20
+		c, gauge := newLimitedController()
+		payer := admission.Payer{Quota: c.NewQuota()}
+		c.LearnResult(payer, admission.Result{Function: "f", Size: size, Elapsed: time.Second})
+		admit(t, c, admission.External, nil, size)
+		admit(t, c, admission.External, nil, size)
+
+		*gauge = fixedGauge{}
+		first, firstReady := c.ReserveResult(payer, "f")
+		second, secondReady := c.ReserveResult(payer, "f")
+		defer second.Release()
+		if !firstReady || secondReady {
+			t.Fatalf("got ready calls: %v and %v, want only the first, which is within the budget", firstReady, secondReady)
+		}
+		if e := c.BeginEncoding(size, first, true); e != nil {
+			t.Errorf("a reserved result: got %v, want no error", e)
+		}
+		testkit.WantError(t, "an unforeseen result", c.BeginEncoding(size, nil, true), rpcerr.ResourceExhausted, rpcerr.ExecutedYes)
+		first.Release()
+		<-second.Granted()
+	})
+}
+
+func TestNestedGraphsHaveABoundedReserve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, size = 64 << 20, 64 << 10
+		c := newController(1000, limit)
+		c.LearnResult(admission.Payer{}, admission.Result{Function: "f", Size: size, Elapsed: time.Second})
+		for depth := range 20 {
+			granted := 0
+			for caller := range admission.CallerKey(2000) {
+				if _, ok := c.TryReserveResult(admission.Payer{Quota: c.GraphQuota(), Caller: caller, Depth: depth}, "f"); ok {
+					granted++
+				}
+			}
+			want := max(limit>>(depth+1)/size, 1)
+			if depth == 0 {
+				want = limit / size
+			}
+			if granted != want {
+				t.Errorf("depth %d: got %d reservations, want %d", depth, granted, want)
+			}
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package memlimit
+
+import (
+	"testing"
+	"testing/fstest"
+)
+
+const mib = 1 << 20
+
+func TestTightestLimit(t *testing.T) {
+	type files = map[string]string
+	const v1, v2, gib, half = "sys/fs/cgroup/memory/", "sys/fs/cgroup/", "1073741824\n", "536870912\n"
+	for name, test := range map[string]struct {
+		files            files
+		limit, available int64 // in MiB
+	}{
+		"no files":     {nil, 0, 0},
+		"no limit":     {files{"proc/self/cgroup": "0::/a\n", v2 + "a/memory.max": "max\n", "proc/self/limits": "Max data size  unlimited  unlimited  bytes\n"}, 0, 0},
+		"no limit, v1": {files{"proc/self/cgroup": "4:memory:/\n", v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, 0, 0},
+		"a container":  {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 1048576\nfile " + half}, 1024, 1024},
+		"a tighter parent": {
+			files{"proc/self/cgroup": "0::/a/b/c:d\n", v2 + "a/b/c:d/memory.max": gib, v2 + "a/b/memory.max": "max\n", v2 + "a/memory.max": half}, 512, 512,
+		},
+		"a path outside the namespace": {files{"proc/self/cgroup": "0::/../../a\n", v2 + "memory.max": gib}, 1024, 1024},
+		"workers and a tmpfs": {
+			files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon_thp 7\nanon " + half + "shmem 2097152\n"}, 1024, 520,
+		},
+		"v1 with an unmounted parent": {files{
+			"proc/self/cgroup": "4:cpu,memory:/docker/1\n0::/\n", v1 + "memory.limit_in_bytes": gib, v1 + "memory.stat": "hierarchical_memory_limit " + half,
+		}, 512, 512},
+		"a ulimit that leaves less": {files{
+			"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib,
+			"proc/self/limits": "Max address space  2147483648  unlimited  bytes\n", "proc/self/status": "VmSize:\t 1572864 kB\n",
+		}, 2048, 500},
+	} {
+		root := fstest.MapFS{}
+		for path, text := range test.files {
+			root[path] = &fstest.MapFile{Data: []byte(text)}
+		}
+		got := tightest(append(Cgroups(root), Ulimits(root, "self")...), runtimeStats{mapped: 20 * mib, resident: 10 * mib})
+		if got.Limit != test.limit*mib || got.Available != test.available*mib {
+			t.Errorf("%s: got %d of %d MiB, want %d of %d", name, got.Available/mib, got.Limit/mib, test.available, test.limit)
+		}
+	}
+}

@@ -1,0 +1,216 @@
+package memorytest_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+var (
+	limitMiB    = flag.Int("limit.mib", 512, "the hard memory limit of the node")
+	softPercent = flag.Int("limit.soft", 66, "GOMEMLIMIT as a percentage of that, or 0 for none")
+	overload    = flag.Int("limit.times", 2, "how many times its memory the node is sent")
+)
+
+const exportSize = 4 << 20
+
+// serveLimited runs a node with default settings. Its function "hold" returns once "release" has been called.
+func serveLimited() error {
+	s, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithLogger(testkit.Quiet))
+	if err != nil {
+		return err
+	}
+	released := make(chan struct{})
+	var held atomic.Int64
+	go func() { // on standard input, because a full node may reject any call
+		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+			if lines.Text() == "release" {
+				close(released)
+			}
+			say(strconv.FormatInt(held.Load(), 10))
+		}
+	}()
+	hold := func(text string) int {
+		held.Add(1)
+		<-released
+		return strings.IndexByte(text, 'x')
+	}
+	export := func(size int) string { return strings.Repeat("x", size) }
+	s.MustRegister("hold", hold)
+	s.MustRegister("export", export)
+	stored := export(exportSize)
+	s.MustRegister("export later", func(int) string { return stored[hold("x"):] })
+	return serveUntilSignal(s)
+}
+
+// A limitedNode is a process with a hard memory limit, and the outcomes of the calls to it.
+type limitedNode struct {
+	*process
+	*network
+	sent, served, rejected atomic.Int64
+	failure                atomic.Pointer[error]
+}
+
+// startLimited starts a node. The limit on data stands in for that of a container, because it needs no privileges.
+func startLimited(t *testing.T) *limitedNode {
+	t.Helper()
+	if *softPercent > 0 {
+		t.Setenv("GOMEMLIMIT", fmt.Sprint(*limitMiB**softPercent/100, "MiB"))
+	}
+	n := &limitedNode{process: startCommand(t, "node", "limited", limitedCommand(t, *limitMiB))}
+	n.network = &network{url: n.line(), connect: new(net.Dialer).DialContext, closed: t.Context(), outcome: n.record}
+	t.Cleanup(n.callers.Wait)
+	return n
+}
+
+func limitedCommand(t *testing.T, mib int, args ...string) *exec.Cmd {
+	return exec.CommandContext(t.Context(), "prlimit", append([]string{fmt.Sprint("--data=", int64(mib)<<20), os.Args[0]}, args...)...)
+}
+
+func (n *limitedNode) record(err error) {
+	switch {
+	case err == nil:
+		n.served.Add(1)
+	case errors.Is(err, mpreg.ResourceExhausted):
+		n.rejected.Add(1)
+	default:
+		n.failure.CompareAndSwap(nil, &err)
+	}
+}
+
+// ask sends the process a command, and returns the number of calls that "hold" has had.
+func (n *limitedNode) ask(command string) int64 {
+	_, _ = fmt.Fprintln(n.input, command) // line reports the exit
+	held, _ := strconv.ParseInt(n.line(), 10, 64)
+	return held
+}
+
+// await waits until at most pending calls are neither held nor have ended.
+func (n *limitedNode) await(pending int64, countHeld bool) {
+	for {
+		settled := n.served.Load() + n.rejected.Load()
+		if held := n.ask("count"); countHeld {
+			settled += held
+		}
+		if err := n.failure.Load(); err != nil {
+			n.t.Fatalf("got %v, want every call to be served or rejected as resource_exhausted", *err)
+		}
+		if n.sent.Load()-settled <= pending {
+			return
+		}
+		testkit.Delay(2 * time.Millisecond)
+	}
+}
+
+func (n *limitedNode) connectAll(connect transport, clients int) []caller {
+	callers := make([]caller, clients)
+	for i := range callers {
+		var err error
+		callers[i], err = connect(n.t.Context(), n.network)
+		testkit.Must(n.t, err)
+	}
+	return callers
+}
+
+func (n *limitedNode) send(callers []caller, function string, argument []byte) {
+	id := int(n.sent.Add(1))
+	n.callers.Go(func() { callers[id%len(callers)](id, function, argument) })
+}
+
+// holdAll makes calls that all run at once, unless the node rejects them. Up to 400 are on their way at a time.
+func (n *limitedNode) holdAll(callers []caller, calls, size int) {
+	const batch = 200
+	argument := []byte(`"` + strings.Repeat("x", size) + `"`)
+	for i := range calls {
+		if i%batch == 0 {
+			n.await(batch, true)
+		}
+		n.send(callers, "hold", argument)
+	}
+	n.await(0, true)
+	n.ask("release")
+	n.await(0, false)
+}
+
+// finish checks that the node still serves a large call.
+func (n *limitedNode) finish() {
+	client := mpreg.NewClient(n.url, mpreg.WithLogger(testkit.Quiet))
+	defer client.Close()
+	testkit.Eventually(n.t, "the node serves a new client", func() bool {
+		n.ask("count")
+		_, err := client.Call(n.t.Context(), "echo", make([]byte, 1<<20))
+		return err == nil
+	})
+	n.t.Logf("%d served, %d rejected; %d MiB resident at the peak, %d MiB of data", n.served.Load(), n.rejected.Load(),
+		memoryOf(n.t, n.Process.Pid, "VmHWM")>>20, memoryOf(n.t, n.Process.Pid, "VmData")>>20)
+}
+
+func eachLimitedNode(t *testing.T, workloads map[string]func(*limitedNode, transport)) {
+	testkit.Large(t)
+	for name, run := range workloads {
+		for protocol, connect := range transports {
+			t.Run(name+"/"+protocol, func(t *testing.T) {
+				n := startLimited(t)
+				run(n, connect)
+				n.finish()
+			})
+		}
+	}
+}
+
+func TestOverloadFitsAHardLimit(t *testing.T) {
+	mib := *overload * *limitMiB
+	unread := func(function string) func(*limitedNode, transport) {
+		return func(n *limitedNode, connect transport) {
+			ctx, disconnect := context.WithCancel(n.closed)
+			defer disconnect()
+			n.closed = ctx
+			callers := n.connectAll(connect, 20)
+			n.stallReads.Store(true)
+			for range mib / (exportSize >> 20) {
+				n.send(callers, function, []byte(strconv.Itoa(exportSize)))
+			}
+			testkit.Delay(time.Second)
+			n.ask("release")
+			testkit.Delay(3 * time.Second)
+		}
+	}
+	eachLimitedNode(t, map[string]func(*limitedNode, transport){
+		"uploads":       func(n *limitedNode, c transport) { n.holdAll(n.connectAll(c, 10), mib/2, 2<<20) },
+		"large uploads": func(n *limitedNode, c transport) { n.holdAll(n.connectAll(c, 10), mib/32, 32<<20) },
+		// Such a call takes about 64 KiB.
+		"small slow calls":   func(n *limitedNode, c transport) { n.holdAll(n.connectAll(c, 40), mib*16, 24<<10) },
+		"unread results":     unread("export"),
+		"unforeseen results": unread("export later"),
+	})
+}
+
+// Each of these workloads takes from half to two thirds of the limit, so no fixed budgets could admit them all.
+func TestWhatFitsAHardLimitIsServed(t *testing.T) {
+	fits := func(clients, calls, size int) func(*limitedNode, transport) {
+		return func(n *limitedNode, connect transport) {
+			n.holdAll(n.connectAll(connect, clients), calls, size)
+			if n.rejected.Load() > 0 {
+				n.t.Errorf("%d of %d calls were rejected, want none", n.rejected.Load(), calls)
+			}
+		}
+	}
+	eachLimitedNode(t, map[string]func(*limitedNode, transport){
+		"uploads of one client": fits(1, *limitMiB/15, 2<<20),
+		"small slow calls":      fits(10, *limitMiB*8, 4<<10),
+		"idle connections":      fits(*limitMiB*10, *limitMiB/32, 2<<20),
+	})
+}
