@@ -3,6 +3,8 @@ package symptom
 import (
 	"testing"
 	"testing/fstest"
+
+	"github.com/mpreg/mpreg/internal/memlimit"
 )
 
 func TestGrowthTowardALimit(t *testing.T) {
@@ -37,7 +39,8 @@ func TestLimitsOfAProcess(t *testing.T) {
 		"proc/7/status": {Data: []byte("VmSize:\t  900 kB\nVmData:\t  3 kB\n")},
 		"proc/7/fd/0":   {},
 	}
-	if memory, files := processMemory(root, "7"), fileDescriptors(root, "7"); memory != (usage{3072, 4096}) || files != (usage{1, 8}) {
+	memory, files := closest(memlimit.Ulimits(root, "7")), fileDescriptors(root, "7")
+	if memory != (usage{3072, 4096}) || files != (usage{1, 8}) {
 		t.Errorf("got the memory %v and the descriptors %v", memory, files)
 	}
 }
