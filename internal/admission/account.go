@@ -269,12 +269,14 @@ func (a *account) reconcile() {
 		usage.add(a.key, charge-a.charged)
 	}
 	a.controller.results.computing += charge - a.charged
+	a.controller.results.charged += min(charge, 1) - min(a.charged, 1)
 	a.charged = charge
 
 	waitingAccounts := &a.controller.results.waiting
 	switch {
 	case a.waiting.Len() > 0 && a.queued == nil:
 		a.queued = waitingAccounts.PushBack(a)
+		a.controller.scheduleRecheck()
 	case a.waiting.Len() == 0 && a.queued != nil:
 		waitingAccounts.Remove(a.queued)
 		a.queued = nil

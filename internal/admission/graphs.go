@@ -44,13 +44,18 @@ func addTo[K comparable](sums map[K]int64, key K, size int64) {
 // graphHasBudget is hasBudget for an account of the graphs' quota.
 func (a *account) graphHasBudget() bool {
 	usage := a.quota.graphs
+	ofFunction := usage.byFunction[a.key.withoutCaller()]
 	// One call of each function may always run at each depth. A function that does not pass its context on starts a graph
 	// at depth 0, which would otherwise deadlock.
-	othersRun := usage.byFunction[a.key.withoutCaller()] > a.charged
+	othersRun := ofFunction > a.charged
 	if a.calls() == 0 && !othersRun {
 		return true
 	}
 	shared := 2 * a.limit()
 	fitsReserve := a.key.depth > 0 && a.leavesHalfOf(shared>>(a.key.depth+1), usage.byDepth[a.key.depth])
-	return (fitsReserve || a.leavesHalfOf(shared, a.quota.results)) && a.hasHeadroom()
+	// The callers of one function leave a part to other functions, and its batches leave another part to its other callers.
+	part := shared / headroomDivisor
+	leavesParts := ofFunction+min(a.charged, part) < shared-part
+	fitsShared := leavesParts && a.leavesHalfOf(shared, a.quota.results)
+	return (fitsReserve || fitsShared) && a.hasHeadroom()
 }

@@ -1,6 +1,9 @@
 package admission
 
 import (
+	"math"
+	"time"
+
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -14,6 +17,7 @@ import (
 // A Gauge measures the headroom of the process; see [memlimit.Gauge].
 type Gauge interface {
 	Notice(size int64)
+	AwaitCollection(size int64)
 	Headroom(demand int64) memlimit.Headroom
 }
 
@@ -32,27 +36,38 @@ const (
 
 	// A client that holds at most lightBytes is limited only by the number of requests, so that uploads do not lock it out.
 	lightBytes = 16 << 10
+
+	// recheckInterval is how often waiting calls look for memory that the application has freed.
+	recheckInterval = 100 * time.Millisecond
 )
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node is configured.
 func (c *Controller) SetHardLimit(g Gauge, b config.Budgets) { c.hard = &hardLimit{g, b} }
 
 // Demand returns a generous guess at the memory of the running requests.
-func (c *Controller) Demand() int64 { return demandOf(c.Usage()) }
+func (c *Controller) Demand() int64 { return c.demandOf(c.Usage()) }
 
-func demandOf(running, bytes int64) int64 {
-	return running*requestOverhead + bytes*memlimit.DemandFactor
+func (c *Controller) demandOf(running, bytes int64) int64 {
+	return running*requestOverhead + (bytes+c.results.inTransit.Load())*memlimit.DemandFactor
 }
 
 // headroom requires a hard limit. It takes no lock.
 func (c *Controller) headroom() memlimit.Headroom {
-	return c.hard.Headroom(demandOf(c.running.Load(), c.bytes.Load()))
+	return c.hard.Headroom(c.demandOf(c.running.Load(), c.bytes.Load()))
 }
 
 // notice is [Gauge.Notice], if there is a hard limit. The caller must not hold mu.
 func (c *Controller) notice(size int64) {
 	if c.hard != nil {
 		c.hard.Notice(size)
+	}
+}
+
+// beforeAllocating is like notice, and may also wait for a garbage collection. The caller must hold no lock.
+func (c *Controller) beforeAllocating(size int64) {
+	if c.hard != nil {
+		c.hard.Notice(size)
+		c.hard.AwaitCollection(size)
 	}
 }
 
@@ -81,6 +96,8 @@ func (c *Controller) checkBudgets(quota *Quota, charged, more int64) *rpcerr.Err
 		heldByClient = quota.bytes.Load()
 	}
 	switch budgets := c.hard.Budgets; {
+	case c.leavesHalfFree(c.demandOf(c.running.Load(), c.bytes.Load()+more)):
+		return nil
 	case c.running.Load() >= budgets.MaxInFlight:
 		return nearLimitError("in_flight", budgets.MaxInFlight, "requests")
 	case heldByClient+more > lightBytes && c.bytes.Load()+more > budgets.MaxInFlightBytes:
@@ -89,6 +106,10 @@ func (c *Controller) checkBudgets(quota *Quota, charged, more int64) *rpcerr.Err
 	return nil
 }
 
+// leavesHalfFree reports whether the memory of the node's work is small beside what is still free. If the process is near
+// its limit nonetheless, the cause is the application's own data, and rejecting work would gain little.
+func (c *Controller) leavesHalfFree(work int64) bool { return 2*work < c.headroom().Free }
+
 func nearLimitError(limit string, value int64, what string) *rpcerr.Error {
 	return rpcerr.LimitError(limit, value, rpcerr.ExecutedNo,
 		"the node's process is near its memory limit, and takes only %d %s at once; retry later, or give it more memory", value, what)
@@ -96,70 +117,11 @@ func nearLimitError(limit string, value int64, what string) *rpcerr.Error {
 
 // CheckLink returns an error if the process has no memory for a client's connection besides the open ones.
 func (c *Controller) CheckLink(open int) *rpcerr.Error {
-	c.notice(requestOverhead)
+	c.beforeAllocating(requestOverhead)
 	if c.NearMemoryLimit() && int64(open) >= c.hard.MaxLinks {
 		return nearLimitError("links", c.hard.MaxLinks, "connections")
 	}
 	return nil
-}
-
-// checkAllocation returns an error if a request that has been admitted would endanger the process by allocating size
-// bytes and a margin. It is the last resort, for memory that nothing has reserved. The caller does not hold mu.
-func (c *Controller) checkAllocation(size, margin int64) *rpcerr.Error {
-	if c.hard == nil || size < minLargeResult {
-		return nil
-	}
-	c.hard.Notice(resultFactor * size)
-	encoding := c.results.encoding.Load()
-	if resultFactor*size+margin <= c.headroom().Critical {
-		return nil
-	}
-	// A user who has set MaxInFlightBytes keeps its rule that results may exceed it.
-	derived := c.hard.MaxInFlightBytes < c.node.Config.MaxInFlightBytes
-	if running, bytes := c.Usage(); derived && running > 1 && bytes+encoding > c.hard.MaxInFlightBytes {
-		return nearLimitError("in_flight_bytes", c.hard.MaxInFlightBytes, "bytes of requests and results")
-	}
-	return nil
-}
-
-// BeginEncoding announces that a result of about size bytes will be encoded. Unless it fails, the caller must call
-// EndEncoding afterwards. r is the reservation of the call, or nil. isResponse is false for a result within a call graph.
-//
-// A burst of results that no reservation covers, such as the first ones of a slow function, could kill the process with all
-// of its calls. BeginEncoding fails for those that do not fit.
-func (c *Controller) BeginEncoding(size int64, r *Reservation, isResponse bool) *rpcerr.Error {
-	if c.hard == nil || size < minLargeResult {
-		return nil
-	}
-	var copies int64
-	if isResponse { // the JSON protocol copies each into a message
-		copies = c.results.encoding.Load() + c.results.unread.Load()
-	}
-	if e := c.checkAllocation(size, copies); e != nil && !r.covers(size) {
-		return rpcerr.LimitError("in_flight_bytes", c.hard.MaxInFlightBytes, rpcerr.ExecutedYes,
-			"the function has run, but the node's process is too near its memory limit to send the result; "+
-				"limit the function with MaxConcurrent, or give the process more memory")
-	}
-	c.results.encoding.Add(size)
-	return nil
-}
-
-// EndEncoding undoes BeginEncoding.
-func (c *Controller) EndEncoding(size int64) {
-	if c.hard != nil && size >= minLargeResult {
-		c.results.encoding.Add(-size)
-	}
-}
-
-// covers reports whether r, which may be nil, was granted for a result of roughly this size, and still counts.
-func (r *Reservation) covers(size int64) bool {
-	if r == nil {
-		return false
-	}
-	a := r.account
-	a.controller.results.mu.Lock()
-	defer a.controller.results.mu.Unlock()
-	return a.roundOf(r) != nil && size <= 2*r.expected
 }
 
 // MayKeepLeases reports whether intermediate results of size bytes in total may be in memory. They can go to disk
@@ -181,5 +143,32 @@ func (a *account) hasHeadroom() bool {
 	c := a.controller
 	computing := c.results.computing + a.forecast.size
 	needed := (resultFactor+1)*computing + c.results.unread.Load() + a.quota.unread.Load()
-	return !c.lacksHeadroom(needed) || c.results.bytes < c.hard.MaxInFlightBytes/nodeResultDivisor
+	return !c.lacksHeadroom(needed) || c.results.bytes < c.hard.MaxInFlightBytes/nodeResultDivisor || a.fitsShareOfMargin()
+}
+
+// fitsShareOfMargin reports whether the account, with another result, would stay within an equal share of the memory between
+// the two levels of headroom. That margin keeps a light account from waiting for a batch, a slow reader or its ancestors.
+func (a *account) fitsShareOfMargin() bool {
+	c := a.controller
+	headroom := c.headroom()
+	margin := headroom.Critical - max(headroom.Near, 0)
+	own := (a.calls()+1)*a.forecast.size + a.quota.unread.Load()
+	return resultFactor*own <= margin/max(c.results.charged, 1)
+}
+
+// scheduleRecheck makes the waiting calls try again soon, because nothing announces it when the application frees memory.
+// The timer repeats until no call waits. The caller holds results.mu.
+func (c *Controller) scheduleRecheck() {
+	if c.hard == nil || c.results.recheckDue || c.results.waiting.Len() == 0 {
+		return
+	}
+	c.results.recheckDue = true
+	time.AfterFunc(recheckInterval, func() {
+		c.notice(math.MaxInt64)
+		c.results.mu.Lock()
+		defer c.results.mu.Unlock()
+		c.results.recheckDue = false
+		c.grantWaiting()
+		c.scheduleRecheck()
+	})
 }

@@ -17,6 +17,8 @@ type fixedGauge struct{ near, critical int64 }
 
 func (*fixedGauge) Notice(int64) {}
 
+func (*fixedGauge) AwaitCollection(int64) {}
+
 func (g *fixedGauge) Headroom(int64) memlimit.Headroom {
 	return memlimit.Headroom{Near: g.near, Critical: g.critical}
 }
@@ -95,11 +97,55 @@ func TestNestedGraphsHaveABoundedReserve(t *testing.T) {
 			}
 			want := max(limit>>(depth+1)/size, 1)
 			if depth == 0 {
-				want = limit / size
+				want = limit / size * 7 / 8
 			}
 			if granted != want {
 				t.Errorf("depth %d: got %d reservations, want %d", depth, granted, want)
 			}
+		}
+	})
+}
+
+func TestALightClientDoesNotWaitForHeadroom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 2 << 20
+		c, gauge := newLimitedController()
+		slowReader, light := admission.Payer{Quota: c.NewQuota()}, admission.Payer{Quota: c.NewQuota()}
+		c.LearnResult(slowReader, admission.Result{Function: "f", Size: size, Elapsed: time.Second})
+		c.AddUnread(slowReader.Quota, 8*size)
+		*gauge = fixedGauge{critical: 4 * size}
+		blocked, slowReady := c.ReserveResult(slowReader, "f")
+		defer blocked.Release()
+		r, lightReady := c.ReserveResult(light, "f")
+		r.Release()
+		if slowReady || !lightReady {
+			t.Fatalf("got ready calls: %v and %v, want only the light client's", slowReady, lightReady)
+		}
+
+		// The application frees memory, and nothing else happens on the node.
+		*gauge = fixedGauge{1 << 30, 1 << 30}
+		c.ClientResultSize(slowReader.Quota, "f") // its lock orders the change before the timer
+		<-blocked.Granted()
+	})
+}
+
+func TestCallersOfOneFunctionLeaveBudgetForOtherGraphs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newController(1000, 64<<20)
+		reserve := func(function string, caller admission.CallerKey, calls int) (granted int) {
+			c.LearnResult(admission.Payer{}, admission.Result{Function: function, Size: 128 << 10, Elapsed: time.Second})
+			for range calls {
+				if _, ok := c.TryReserveResult(admission.Payer{Quota: c.GraphQuota(), Caller: caller}, function); ok {
+					granted++
+				}
+			}
+			return granted
+		}
+		for caller := range admission.CallerKey(1000) {
+			reserve("popular", caller, 1)
+		}
+		if got := reserve("other", 0, 20); got != 20 {
+			t.Errorf("got %d reservations, want 20", got)
 		}
 	})
 }

@@ -23,13 +23,16 @@ const (
 // [Controller.LearnResult] and [Reservation.Release]. Its response then counts through [Controller.AddUnread]. The
 // decisions are made by an account, which holds the reservations of one client for one function.
 type resultBudget struct {
-	mu        sync.Mutex   // also guards all accounts and Reservations; acquired before Controller.mu
-	sizes     resultSizes  // the node's estimates, from the results of all clients
-	bytes     int64        // reserved and unread bytes, with each client capped at maxResultShare
-	computing int64        // reserved bytes, without a cap
-	unread    atomic.Int64 // unread bytes, without a cap; may be read without mu
-	encoding  atomic.Int64 // see BeginEncoding
-	waiting   list.List    // the *accounts that have waiting calls, in round-robin order
+	mu         sync.Mutex   // also guards all accounts and Reservations; acquired before Controller.mu
+	sizes      resultSizes  // the node's estimates, from the results of all clients
+	bytes      int64        // reserved and unread bytes, with each client capped at maxResultShare
+	computing  int64        // reserved bytes, without a cap
+	unread     atomic.Int64 // unread bytes, without a cap; may be read without mu
+	encoding   atomic.Int64 // see BeginEncoding
+	inTransit  atomic.Int64 // see HoldItem and Download
+	charged    int64        // the number of accounts that have reserved bytes
+	waiting    list.List    // the *accounts that have waiting calls, in round-robin order
+	recheckDue bool         // see scheduleRecheck
 }
 
 // A Payer says whose budget a result uses. The calls of a function queue behind each other only if they have equal payers.

@@ -37,6 +37,8 @@ type Budget interface {
 	TryReserve(bytes int64) bool
 	// Charge adjusts the charged bytes unconditionally.
 	Charge(bytes int64)
+	// CheckBacklog returns an error if a stream whose reader is behind must end, rather than queue so many more bytes.
+	CheckBacklog(bytes int64) error
 }
 
 // signal sends on a channel of capacity 1, unless it is full.

@@ -87,6 +87,22 @@ func (q *Queue[T]) Push(x T, size int64) bool {
 	return true
 }
 
+// minBacklog is the size of the unconsumed items from which a reader counts as behind.
+const minBacklog = 64 << 10
+
+// CheckMemory returns an error if the stream must end for lack of memory, instead of getting an item of size bytes.
+func (q *Queue[T]) CheckMemory(size int64) error {
+	if q.cfg.Budget == nil {
+		return nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.window.unconsumed.Bytes < minBacklog {
+		return nil
+	}
+	return q.cfg.Budget.CheckBacklog(size)
+}
+
 // PushFree adds an entry that needs no credit, such as the end of the stream. The caller must limit their number.
 func (q *Queue[T]) PushFree(x T) {
 	q.mu.Lock()

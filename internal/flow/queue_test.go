@@ -16,6 +16,8 @@ import (
 // budget has a limit on spare memory.
 type budget struct{ spare, charged int64 }
 
+func (*budget) CheckBacklog(int64) error { return nil }
+
 func (b *budget) Charge(n int64) { b.charged += n }
 
 func (b *budget) TryReserve(n int64) bool {

@@ -36,6 +36,13 @@ func readRuntime() runtimeStats {
 	}
 }
 
+// Reusable returns the bytes that the runtime has mapped but does not use. They count toward a ulimit for good, although
+// later allocations can have them.
+func Reusable() int64 {
+	now := readRuntime()
+	return now.mapped - now.overhead - now.objects
+}
+
 // These levels are percentages of the available memory.
 const (
 	nearPercent     = 80 // new work must stay below this level
@@ -48,8 +55,9 @@ const (
 	minGarbagePercent = 3
 )
 
-// A Headroom is the number of bytes that the process can allocate before it reaches each level. Both may be negative.
-type Headroom struct{ Near, Critical int64 }
+// A Headroom is the number of bytes that the process can allocate before it reaches each level. Free is the distance
+// to the limit itself. All may be negative.
+type Headroom struct{ Near, Critical, Free int64 }
 
 // An assessment is what an estimator concludes from one sample.
 type assessment struct {
@@ -62,12 +70,13 @@ type assessment struct {
 }
 
 // An urgency says when garbage must be collected, because it would exhaust the memory before the runtime collects it.
-type urgency uint8
+type urgency int32
 
 const (
-	notNeeded urgency = iota
-	soon              // in the background
-	atOnce            // before the caller allocates more
+	notNeeded   urgency = iota
+	soon                // in the background
+	beforeLarge         // before anything large is allocated
+	atOnce              // before any request proceeds
 )
 
 // An estimator estimates the memory that a process needs.
@@ -132,13 +141,13 @@ func (e *estimator) assess(a Allowance, now sample) assessment {
 	}
 	needed := now.overhead + min(now.live+growth, now.objects)
 	return assessment{
-		Headroom:   Headroom{Near: a.level(nearPercent) - needed, Critical: a.level(criticalPercent) - needed},
+		Headroom:   Headroom{a.level(nearPercent) - needed, a.level(criticalPercent) - needed, a.level(100) - needed},
 		slack:      a.level(nearPercent) - now.inUse(),
 		collection: a.urgencyAt(&now),
 	}
 }
 
-func (a Allowance) level(percent int64) int64 { return a.Available / 100 * percent }
+func (a Allowance) level(percent int64) int64 { return a.Basis() / 100 * percent }
 
 func (a Allowance) urgencyAt(now *sample) urgency {
 	safeGoal := a.level(100 - minGarbagePercent)
@@ -146,18 +155,22 @@ func (a Allowance) urgencyAt(now *sample) urgency {
 		safeGoal = a.level(criticalPercent)
 	}
 	collectsInTime := now.overhead+now.goal <= safeGoal
-	hasGarbage := now.objects-now.live > a.level(minGarbagePercent)
+	// Garbage may take a third of the free memory, so that a large heap is not collected all the time.
+	free := a.Basis() - now.overhead - now.live
+	hasGarbage := now.objects-now.live > max(free/3, a.level(minGarbagePercent))
 	switch {
 	case collectsInTime || !hasGarbage || now.inUse() <= a.level(nearPercent):
 		return notNeeded
 	case now.inUse() <= a.level(softLimitPercent):
 		return soon
+	case now.inUse() <= a.level(criticalPercent):
+		return beforeLarge
 	}
 	return atOnce
 }
 
 // SoftLimit returns a suitable GOMEMLIMIT in bytes, or 0 if there is no hard limit.
-func (a Allowance) SoftLimit() int64 { return a.Basis() / 100 * softLimitPercent }
+func (a Allowance) SoftLimit() int64 { return a.level(softLimitPercent) }
 
 // DemandFactor times the size of a message covers the buffers in which it arrives, the message and the decoded arguments.
 const DemandFactor = 3

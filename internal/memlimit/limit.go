@@ -117,9 +117,14 @@ func tightest(limits []Limit, now runtimeStats) (least Allowance) {
 	return least
 }
 
-// Basis returns the memory on which to base settings that cannot change later. Others may fill a limit only for a
-// moment, so it is at least a quarter of the limit.
-func (a Allowance) Basis() int64 { return max(a.Available, a.Limit/4) }
+// Basis returns the memory on which to base levels and settings. If other processes fill a cgroup, this one cannot help
+// by shrinking to nothing, so the result is then at least a quarter of the limit.
+func (a Allowance) Basis() int64 {
+	if a.Virtual {
+		return max(a.Available, a.Limit/64)
+	}
+	return max(a.Available, a.Limit/4)
+}
 
 // ReadNumber returns the number that follows a prefix on a line of a file, or 0.
 func ReadNumber(root fs.FS, name, prefix string) int64 { return numberIn(readFile(root, name), prefix) }

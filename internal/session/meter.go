@@ -13,7 +13,8 @@ import (
 // BeginUpload implements [link.Meter]. It decides which limits apply to the upload that starts with head:
 //
 //   - Messages that belong to calls already admitted are exempt, and the result is nil. These are all messages of a
-//     worker that is running a call, and a node's frames other than requests.
+//     worker that is running a call, and a node's frames other than requests. Only a hard memory limit applies to a
+//     node's results and stream items.
 //   - A node's requests count only against the node-wide limit, because a node relays for many clients.
 //   - All unauthenticated peers share one quota.
 //   - Any other peer has its own quota.
@@ -24,13 +25,20 @@ func (s *session) BeginUpload(head []byte) link.Upload {
 		return nil
 	case s.peerIsNode():
 		if h, _, err := wire.DecodeFrameHeader(head); err == nil && !isRequest(h) {
-			return nil
+			return s.beginDownload(h)
 		}
 		quota = nil
 	case s.currentPrincipal() == nil:
 		quota = s.manager.unauthenticatedQuota()
 	}
 	return s.manager.admission.NewUpload(quota)
+}
+
+func (s *session) beginDownload(h wire.FrameHeader) link.Upload {
+	if download, ok := s.manager.admission.NewDownload(); ok && isOutput(h) {
+		return download
+	}
+	return nil
 }
 
 // Rejected implements [link.Meter]. It reports the error of an upload that exceeded a limit and was discarded.
@@ -56,3 +64,5 @@ func (s *session) Queued(delta int64) {
 }
 
 func isRequest(h wire.FrameHeader) bool { return h.Kind == wire.KindCall || h.Kind == wire.KindRequest }
+
+func isOutput(h wire.FrameHeader) bool { return h.Kind == wire.KindResult || h.Kind == wire.KindItem }

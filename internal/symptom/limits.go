@@ -43,7 +43,7 @@ func (m *Monitor) resources() []resource {
 	running, bytes := m.Admission.Usage()
 	list := []resource{
 		{"memory", "Memory", " MiB", mebibytes(closest(memlimit.Cgroups(root)))},
-		{"process_memory", "The memory of the process (ulimit)", " MiB", mebibytes(closest(memlimit.Ulimits(root, "self")))},
+		{"process_memory", "The memory of the process (ulimit)", " MiB", mebibytes(ownUlimit(root))},
 		{"heap", "The Go heap (GOMEMLIMIT)", " MiB", mebibytes(liveHeap())},
 		{"file_descriptors", "The number of file descriptors", "", fileDescriptors(root, "self")},
 		{"links", "The number of connections (MPREG_MAX_LINKS)", "", usage{int64(m.Sessions.Len()), int64(cfg.MaxLinks)}},

@@ -35,3 +35,10 @@ func closest(limits []memlimit.Limit) (most usage) {
 	}
 	return most
 }
+
+// ownUlimit leaves out what the runtime can use again. Otherwise the usage would stay at its peak after a burst.
+func ownUlimit(root fs.FS) usage {
+	u := closest(memlimit.Ulimits(root, "self"))
+	u.used = max(u.used-memlimit.Reusable(), 0)
+	return u
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"iter"
 	"net"
 	"os"
 	"os/exec"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -53,7 +55,17 @@ func serveLimited() error {
 	s.MustRegister("export", export)
 	stored := export(exportSize)
 	s.MustRegister("export later", func(int) string { return stored[hold("x"):] })
+	s.MustRegister("feed", feed)
 	return serveUntilSignal(s)
+}
+
+// feed streams new items of one size without end, unless that size is 0.
+func feed(size int) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for more := size > 0; more; {
+			more = yield(strings.Repeat("x", size), nil)
+		}
+	}
 }
 
 // A limitedNode is a process with a hard memory limit, and the outcomes of the calls to it.
@@ -78,6 +90,26 @@ func startLimited(t *testing.T) *limitedNode {
 
 func limitedCommand(t *testing.T, mib int, args ...string) *exec.Cmd {
 	return exec.CommandContext(t.Context(), "prlimit", append([]string{fmt.Sprint("--data=", int64(mib)<<20), os.Args[0]}, args...)...)
+}
+
+// addProvider starts a node without a limit, to which n relays the functions "remote feed" and "remote export".
+func (n *limitedNode) addProvider() {
+	listener, _ := testkit.Listen(n.t)
+	s, err := mpreg.NewServer(mpreg.Config{Peers: []string{n.url}}, mpreg.WithListener(listener), mpreg.WithLogger(testkit.Quiet))
+	testkit.Must(n.t, err)
+	stored := strings.Repeat("x", exportSize)
+	s.MustRegister("remote feed", feed)
+	s.MustRegister("remote export", func(size int) string {
+		testkit.Delay(500 * time.Millisecond) // so that the relay has forwarded all calls before it learns their size
+		return stored[:size]
+	})
+	n.callers.Go(func() { _ = s.Serve(n.t.Context()) })
+	client := mpreg.NewClient(n.url, mpreg.WithLogger(testkit.Quiet), mpreg.WithoutDiscovery())
+	defer client.Close()
+	testkit.Eventually(n.t, "the provider joins", func() bool {
+		_, err := client.Call(n.t.Context(), "remote feed", 0)
+		return err == nil
+	})
 }
 
 func (n *limitedNode) record(err error) {
@@ -195,7 +227,49 @@ func TestOverloadFitsAHardLimit(t *testing.T) {
 		"small slow calls":   func(n *limitedNode, c transport) { n.holdAll(n.connectAll(c, 40), mib*16, 24<<10) },
 		"unread results":     unread("export"),
 		"unforeseen results": unread("export later"),
+		"relayed results": func(n *limitedNode, c transport) {
+			n.addProvider()
+			unread("remote export")(n, c)
+		},
 	})
+}
+
+func TestPausedStreamsFitAHardLimit(t *testing.T) {
+	testkit.Large(t)
+	for name, test := range map[string]struct {
+		function string
+		itemSize int
+	}{
+		"local":                {"feed", 1 << 20},
+		"relayed":              {"remote feed", 1 << 20},
+		"relayed, small items": {"remote feed", 16 << 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := startLimited(t)
+			n.addProvider()
+			client := mpreg.NewClient(n.url, mpreg.WithLogger(testkit.Quiet), mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}))
+			defer client.Close()
+			resume := time.Now().Add(8 * time.Second)
+			for range *limitMiB {
+				n.sent.Add(1)
+				n.callers.Go(func() {
+					var err error
+					for _, err = range mpreg.Stream[codec.Value](t.Context(), client, test.function, test.itemSize) {
+						if time.Now().After(resume) {
+break
+}
+						testkit.Delay(time.Until(resume))
+					}
+					n.record(err)
+				})
+			}
+			n.await(0, false)
+			n.finish()
+			if n.served.Load() == 0 {
+				t.Error("all streams were rejected, want only the excess")
+			}
+		})
+	}
 }
 
 // Each of these workloads takes from half to two thirds of the limit, so no fixed budgets could admit them all.
@@ -209,7 +283,7 @@ func TestWhatFitsAHardLimitIsServed(t *testing.T) {
 		}
 	}
 	eachLimitedNode(t, map[string]func(*limitedNode, transport){
-		"uploads of one client": fits(1, *limitMiB/15, 2<<20),
+		"uploads of one client": fits(1, *limitMiB/18, 2<<20), // over HTTP, each can take four times its size
 		"small slow calls":      fits(10, *limitMiB*8, 4<<10),
 		"idle connections":      fits(*limitMiB*10, *limitMiB/32, 2<<20),
 	})
