@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // errShardMoved is the error of a stream that [Ownership.Watch] has ended.
@@ -27,26 +28,61 @@ type Ownership struct {
 // that now go to the new owner. So, as in a drain, the context is canceled after a grace period. That happens even if the
 // shard returns meanwhile, because the stream may have missed something.
 //
-// Call stop once, when the stream has ended. If the watch has canceled it, stop returns the error for the caller. That
+// A call whose input has ended, and which streams no results, is an ordinary call, and is left to finish.
+//
+// Call stop once, when the call has ended. If the watch has cut a stream short, stop returns the error for the caller. That
 // must replace the function's outcome, because a canceled function may return as if its stream were complete.
-func (o *Ownership) Watch(ctx context.Context, grace time.Duration) (_ context.Context, stop func() *rpcerr.Error) {
+func (o *Ownership) Watch(ctx context.Context, grace time.Duration, s Streams) (_ context.Context, stop func(succeeded bool) *rpcerr.Error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	outcome := make(chan *rpcerr.Error, 1)
+	canceled := make(chan bool, 1)
 	go func() {
-		defer close(outcome)
-		if !o.awaitLoss(ctx) {
-			return
-		}
-		select {
-		case <-time.After(grace):
+		defer close(canceled)
+		if o.awaitLoss(ctx) && sleep(ctx, grace) && s.awaitUse(ctx) {
 			cancel(errShardMoved.AsCause())
-			outcome <- errShardMoved.Normalized()
-		case <-ctx.Done():
+			canceled <- true
 		}
 	}()
-	return ctx, func() *rpcerr.Error {
+	return ctx, func(succeeded bool) *rpcerr.Error {
 		cancel(nil)
-		return <-outcome
+		complete := succeeded && !s.Results && s.Input.Ended() // the input has ended at the last moment
+		if <-canceled && !complete {
+			return errShardMoved.Normalized()
+		}
+		return nil
+	}
+}
+
+// Streams describes the streams of a call.
+type Streams struct {
+	Input   *wire.Input // may be nil
+	Results bool        // the function may stream its results
+}
+
+// awaitUse waits until the call uses one of its streams, and reports false if it never does again. A function may have read
+// all that it needs without seeing the end, as a JSON decoder does, so an open input is not enough.
+func (s Streams) awaitUse(ctx context.Context) bool {
+	if s.Results {
+		return true
+	}
+	reads := s.Input.Reads()
+	for s.Input != nil && !s.Input.Ended() {
+		if s.Input.Reading() || s.Input.Reads() != reads {
+			return true
+		}
+		if !sleep(ctx, time.Second) {
+			break
+		}
+	}
+	return false
+}
+
+// sleep waits for d, and reports false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 

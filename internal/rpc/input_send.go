@@ -92,6 +92,7 @@ func (s *InputSender[ID]) send(id ID, source wire.Source) *rpcerr.Error {
 	if source == nil {
 		return wire.ErrInputClaimed()
 	}
+	s.input.BeginRead()
 	if !s.credit.Wait(s.ctx) {
 		return nil
 	}
@@ -105,6 +106,7 @@ func (s *InputSender[ID]) send(id ID, source wire.Source) *rpcerr.Error {
 	case err != nil:
 		return frameError(err).WithExecuted(rpcerr.ExecutedYes)
 	default:
+		s.input.MarkEnded()
 		s.writer.WriteEnd(s.ctx, id, count)
 	}
 	return nil

@@ -39,6 +39,8 @@ type Input struct {
 	source  Source
 	claimed atomic.Bool
 	reads   atomic.Int64
+	reading atomic.Bool
+	ended   atomic.Bool
 }
 
 // NewInput returns an input stream with the items of source.
@@ -58,14 +60,35 @@ func (in *Input) Claim() Source {
 // Claimed reports whether a function has started to read the stream. in may be nil.
 func (in *Input) Claimed() bool { return in != nil && in.claimed.Load() }
 
-// CountRead records that the function has read from the stream. in may be nil.
-func (in *Input) CountRead() {
+// BeginRead records that the function waits for an item, or that the items are being sent to it. in may be nil.
+func (in *Input) BeginRead() {
 	if in != nil {
-		in.reads.Add(1)
+		in.reading.Store(true)
 	}
 }
 
-// Reads returns how often it has. in may be nil.
+// EndRead records that the function has read from the stream. in may be nil.
+func (in *Input) EndRead() {
+	if in != nil {
+		in.reads.Add(1)
+		in.reading.Store(false)
+	}
+}
+
+// MarkEnded records that the function has been given the complete stream. in may be nil.
+func (in *Input) MarkEnded() {
+	if in != nil {
+		in.ended.Store(true)
+	}
+}
+
+// Reading reports whether a read has begun and not ended. in may be nil.
+func (in *Input) Reading() bool { return in != nil && in.reading.Load() }
+
+// Ended reports whether MarkEnded has been called. in may be nil.
+func (in *Input) Ended() bool { return in != nil && in.ended.Load() }
+
+// Reads returns how often the function has read from the stream. in may be nil.
 func (in *Input) Reads() int64 {
 	if in == nil {
 		return 0

@@ -8,6 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // callWhileOwner runs an attempt at the worker of the slot s, and ends a sharded stream if that worker loses its key.
@@ -27,9 +28,10 @@ func (g *group) callWhileOwner(ctx context.Context, s *slot, call *callState) (c
 		Changed: g.nextChange,
 		Recheck: time.Second, // keys also move when a worker stops or resumes responding
 	}
-	ctx, stop := ownership.Watch(ctx, m.worker.node.Config.DrainTimeout)
+	streams := registry.Streams{Input: wire.InputOf(call.Args...), Results: call.Emit != nil}
+	ctx, stop := ownership.Watch(ctx, m.worker.node.Config.DrainTimeout, streams)
 	v, err := m.worker.call(ctx, s, call)
-	if moved := stop(); moved != nil {
+	if moved := stop(err == nil); moved != nil {
 		// Discard the outcome: a canceled function may return as if its stream were complete.
 		return codec.Value{}, moved
 	}

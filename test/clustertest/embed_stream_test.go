@@ -2,9 +2,13 @@ package clustertest_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"io"
 	"iter"
+	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -78,6 +82,49 @@ func TestStreamEndsWhenItsKeyMoves(t *testing.T) {
 			t.Error("no key has moved")
 		}
 	})
+}
+
+func TestUploadEndsOnlyWhileItIsReadAfterItsKeyMoves(t *testing.T) {
+	for name, test := range map[string]struct {
+		read     func(io.Reader) error
+		finishes bool
+	}{
+		"read to its end":       {func(r io.Reader) error { return iotest.TestReader(r, []byte("[1]")) }, true},
+		"read as far as needed": {func(r io.Reader) error { return json.NewDecoder(r).Decode(new(any)) }, true},
+		"still being read":      {func(r io.Reader) error { return json.NewDecoder(r).Decode(new(any)) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				store := func(ctx context.Context, r io.Reader) error {
+					err := test.read(r)
+					testkit.Delay(time.Minute)
+					return errors.Join(err, ctx.Err())
+				}
+				c := newEmbeddedCluster(t, 2, func(_ int, s *mpreg.Server) error { return s.Register("where", mpreg.Func(store, mpreg.Sharded())) })
+				key := 0
+				for ownersOf(t, c.Node(0).Server(), key, 1)[0].Name != c.Node(1).Name() {
+					key++
+				}
+				testkit.Must(t, c.Node(1).Stop())
+				c.WaitConverged()
+				var body io.Reader = strings.NewReader("[1]")
+				if !test.finishes {
+					stalled, w := io.Pipe()
+					defer w.Close()
+					body = stalled
+				}
+				client := c.Node(0).Client(mpreg.Key(key))
+				upload := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "where", mpreg.Input(body)) })
+				testkit.Pass(time.Second)
+				c.Node(1).Restart()
+				if err := (<-upload).Err; test.finishes {
+					testkit.Must(t, err)
+				} else {
+					wantMoved(t, err)
+				}
+			})
+		})
+	}
 }
 
 // The stream has missed the calls that went to the other node, however briefly that had the key.
