@@ -105,7 +105,8 @@
 //
 // Evidence is hard if the process is certainly gone: its link broke, and then all its
 // URLs refuse connections or a newer process responds. A dial alone is never hard
-// evidence, because nodes may advertise wrong URLs.
+// evidence, because nodes may advertise wrong URLs. A node that has just started at the
+// same URL confirms hard evidence, so that a cluster of two has a quorum.
 //
 // The monitor broadcasts a report (subject, stamp, reporter, hard), which each node
 // forwards once. Each node then decides independently: suspect is a local state that
