@@ -106,3 +106,22 @@ func spreadsAfterJoin(c *cell) {
 		return true
 	})
 }
+
+func leavesCrashedNode(c *cell) {
+	const calls = 130 // more than the retry budget
+	c.ownCluster(mpreg.Config{})
+	c.connectWithSpare(c.executingNode())
+	p := c.newProbe()
+	p.started = make(chan run, 3*calls)
+	r := call("block", p.key)
+	r.idempotent = true
+	running := make([]pending, calls)
+	for i := range running {
+		running[i], _ = c.startRunning(r, p)
+	}
+	c.entry.crash()
+	p.release()
+	for _, req := range running {
+		c.wantResult(c.await(req), "done")
+	}
+}

@@ -2,7 +2,7 @@ import { clientClosed, codes, fromWire, messageOf, MpregError, notExecuted } fro
 import { after, backoff, Deferred, onAbort } from "./events.js";
 import { lostResponse } from "./link.js";
 import { encodeMessage } from "./messages.js";
-import { Attempts, classify, notStarted } from "./retry.js";
+import { Attempts, classify, isNodeLoss, notStarted } from "./retry.js";
 import { inputStream, Upload } from "./upload.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Connection } from "./connection.js";
@@ -274,6 +274,7 @@ export class Exchange {
     // A load balancer may send several connections in a row to nodes that are stopping.
     if (kind === "free") return !exhausted || Boolean(wait) || now < (this.#firstFailureAt ??= now) + outageGrace;
     if (exhausted || now >= this.#deadline) return false;
+    if (isNodeLoss(failure) && this.#connection.retryBudget.isIsolatedLoss(link)) return true;
     if (this.#connection.retryBudget.withdraw()) return true;
     failure.details.retry_budget = "exhausted";
     return false;

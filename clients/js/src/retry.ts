@@ -25,10 +25,15 @@ export function classify(request: WireRequest, link: Link, failure: MpregError):
     return link.state === "active" ? "never" : "budgeted";
   }
   if (failure.code !== codes.unavailable) return "never";
-  if ((fromNode || failure.details.draining) && failure.executed !== "yes") link.retire(failure.message);
+  if (isNodeLoss(failure)) link.retire(failure.message);
   if (failure.executed === "yes" && link.state === "active") return "never"; // the function itself returned the error
   if (foundNoTarget(failure) && link.state === "active") return "never"; // a healthy node has already tried the other providers
   return notStarted(request, failure) ? "free" : "ifIdempotent";
+}
+
+/** Reports whether the link was lost, or its node accepts no requests. */
+export function isNodeLoss({ code, executed, details }: MpregError): boolean {
+  return code === codes.unavailable && executed !== "yes" && (details.command === undefined || Boolean(details.draining));
 }
 
 /** A lost input differs from a missing provider, because repeating the request produces it again. */
@@ -79,9 +84,29 @@ export class Attempts {
   }
 }
 
+/** The time within which a second lost link to one URL suggests that its node keeps crashing. */
+const crashLoopPeriod = 60_000;
+
 /** Keeps retries from overwhelming a failing cluster: each call earns a tenth of a retry, up to 100 retries. */
 export class RetryBudget {
   #tenths = 1000;
+  /** When a link to each URL was last lost. */
+  readonly #lostAt = new Map<string, number>();
+  readonly #isolated = new WeakMap<Link, boolean>();
+
+  /**
+   * Reports whether a lost link is the first to its URL in a while, so that its requests move for free. Moving them adds
+   * no load. But if a node keeps crashing, resending them all would be a retry storm.
+   */
+  isIsolatedLoss(link: Link): boolean {
+    if (!this.#isolated.has(link)) {
+      const now = performance.now();
+      for (const [url, at] of this.#lostAt) if (now - at > crashLoopPeriod) this.#lostAt.delete(url);
+      this.#isolated.set(link, !this.#lostAt.has(link.url));
+      this.#lostAt.set(link.url, now);
+    }
+    return this.#isolated.get(link) === true;
+  }
 
   deposit(): void {
     if (this.#tenths < 1000) this.#tenths++;

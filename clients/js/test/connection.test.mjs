@@ -149,6 +149,23 @@ test("retries of idempotent calls are limited per call and by the budget", async
   assert.equal(errors.at(-1).details.retry_budget, "exhausted");
 });
 
+test("idempotent calls leave a crashed node for free, unless it keeps crashing", async (t) => {
+  const node = await fakeNode(t);
+  const { cluster, peer } = await connected(t, [node]);
+  const calls = Array.from({ length: 300 }, () => cluster.with({ idempotent: true }).call("f"));
+  const settled = Promise.allSettled(calls);
+  const crash = async (victim) => {
+    for (let i = 0; i < calls.length; i++) await victim.next();
+    victim.tcp.resetAndDestroy();
+  };
+  await crash(peer);
+  await crash(await node.next());
+  const third = await node.next();
+  for (let i = 0; i < 100; i++) await third.answer();
+  const failed = (await settled).filter((call) => call.status === "rejected");
+  assert.deepEqual(failed.map((call) => call.reason.details.retry_budget), Array(200).fill("exhausted"));
+});
+
 test("a timeout is enforced locally, and says whether the request was written", async (t) => {
   stopClock(t);
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);

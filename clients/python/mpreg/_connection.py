@@ -90,6 +90,7 @@ class Connection:
         self.attach = websocket.subprotocol == CBOR_SUBPROTOCOL
         self.state = State.OPEN
         self.opened_at = time.monotonic()
+        self.isolated_loss: bool | None = None  # see RetryPolicy.is_isolated_loss
         self.left_at = math.inf  # when it stopped being OPEN
         self.closed: asyncio.Future[str] = self.loop.create_future()  # the reason
         self.login: Login | None = None  # set if the token can be renewed

@@ -31,6 +31,7 @@ from ._values import Encoded, encode, encode_request
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
+CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection suggests that its node keeps crashing
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
@@ -53,6 +54,7 @@ class RetryPolicy:
         self.nodes = nodes
         self.max_attempts = max(MIN_ATTEMPTS, nodes + 1)
         self._spent = 0
+        self._lost_at: dict[str, float] = {}  # when a connection to each URL was last lost
 
     def deposit(self) -> None:
         """Credits the budget for a first attempt."""
@@ -66,11 +68,30 @@ class RetryPolicy:
         self._spent += self._COST
         return True
 
+    def is_isolated_loss(self, connection: Connection) -> bool:
+        """Reports whether a lost connection is the first to its URL in a while, so that its requests move for free.
+
+        Moving them adds no load. But if a node keeps crashing, resending them all would be a retry storm.
+        """
+        if connection.isolated_loss is None:
+            now = time.monotonic()
+            recent = {url: at for url, at in self._lost_at.items() if now - at <= CRASH_LOOP_PERIOD}
+            # A client has a connection for each event loop, and a crash ends all that were open by then.
+            connection.isolated_loss = connection.opened_at <= recent.get(connection.url, math.inf)
+            self._lost_at = {**recent, connection.url: now}
+        return connection.isolated_loss
+
 
 class _Retry(enum.Enum):
     NEVER = enum.auto()
     FREE = enum.auto()  # no node has worked on the request, so any number of them survive a drain
     BUDGETED = enum.auto()
+
+
+def _is_node_loss(failure: Error) -> bool:
+    """Reports whether the connection was lost, or its node accepts no requests."""
+    about_node = "command" not in failure.details or bool(failure.details.get("draining"))
+    return failure.code == UNAVAILABLE and about_node and failure.executed != "yes"
 
 
 class Exchange:
@@ -234,7 +255,8 @@ class Exchange:
             return self._options.wait or self._attempts < policy.max_attempts
         if self._attempts >= policy.max_attempts:
             return False
-        if not policy.withdraw():
+        free = _is_node_loss(failure) and policy.is_isolated_loss(connection)
+        if not free and not policy.withdraw():
             failure.details["retry_budget"] = "exhausted"
             return False
         return True
@@ -248,8 +270,8 @@ class Exchange:
             return _Retry.BUDGETED if node_wide and connection.state is not State.OPEN else _Retry.NEVER
         if failure.code != UNAVAILABLE:
             return _Retry.NEVER
-        if ("command" not in failure.details or failure.details.get("draining")) and failure.executed != "yes":
-            connection.leave()  # the error is about the node itself
+        if _is_node_loss(failure):
+            connection.leave()
         healthy = connection.state is State.OPEN
         if not self._not_started(failure):
             # A lost input differs from a missing provider, because repeating the request produces it again.

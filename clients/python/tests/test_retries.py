@@ -1,6 +1,7 @@
 """Which failures are retried, and what the final error says."""
 
 import asyncio
+import itertools
 from unittest import mock
 
 import mpreg
@@ -107,6 +108,21 @@ class RetryTest(AsyncCase):
         errors = await asyncio.gather(*(cluster.call("f") for _ in range(300)), return_exceptions=True)
         self.assertEqual(len(node.received()), 1 + 300 + 100)
         self.assertEqual(errors[-1].details["retry_budget"], "exhausted")
+
+    async def test_leaving_a_crashed_node_is_free_unless_it_keeps_crashing(self):
+        def crash_twice(peer, message):
+            count = next(arrivals)
+            if count in (300, 600):
+                peer.reset()
+            elif count > 600:
+                echo(peer, message)
+
+        arrivals = itertools.count(1)
+        node = self.node(crash_twice)
+        cluster = self.cluster(node).options(idempotent=True)
+        with mock.patch.object(_pool, "OUTAGE_GRACE", 60):
+            outcomes = await asyncio.gather(*(cluster.call("f", 1) for _ in range(300)), return_exceptions=True)
+        self.assertEqual((len(node.received()), outcomes.count(1)), (300 + 300 + 100, 100))
 
     async def test_overloaded_node_is_left_but_a_quota_is_not(self):
         a, b = self.node(failing(mpreg.RESOURCE_EXHAUSTED, executed="no", limit="in_flight_per_link")), self.node()
