@@ -60,6 +60,8 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return refusals(s.Refused) }},
 	{counter, "mpreg_retries_total", "", "Retries of failed attempts on other nodes or workers.",
 		func(s *mpreg.Status) values { return one(s.Retries) }},
+	{gauge, "mpreg_ejected_nodes", "", "Nodes that routing avoids for some function, because their calls fail or are slow.",
+		func(s *mpreg.Status) values { return one(len(s.Ejected)) }},
 	{counter, "mpreg_hedges_total", "", "Hedged attempts started for slow calls.",
 		func(s *mpreg.Status) values { return one(s.Hedges) }},
 	{gauge, "mpreg_retry_budget", "", "Retries and hedges remaining in the node's retry budget.",

@@ -19,7 +19,7 @@ func TestReadings(t *testing.T) {
 		Ignoring: map[string]int{"f": 19}, Leases: mpreg.LeaseCounts{Count: 99, MemoryBytes: 20, DiskBytes: 21},
 		Members: mpreg.MemberCounts{Alive: 22, Suspect: 23, Dead: 24, Left: 25}, LeftOut: 27, MissingShards: 28, AuditDropped: 29, Isolated: true,
 		Certificates:    map[string]time.Time{"node": time.Unix(30, 0), "ca": time.Unix(31, 0)},
-		CertificatesDue: map[string]time.Time{"node": time.Unix(32, 0)}, MemoryBytes: 33, CPUSeconds: 34.5,
+		CertificatesDue: map[string]time.Time{"node": time.Unix(32, 0)}, MemoryBytes: 33, CPUSeconds: 34.5, Ejected: make([]string, 35),
 	}
 	got := make(map[string]values)
 	for _, r := range readings {
@@ -34,6 +34,7 @@ func TestReadings(t *testing.T) {
 		"mpreg_calls_queued":         {"": 3},
 		"mpreg_refusals_total":       {"links": 4, "draining": 26, "in_flight": 0, "in_flight_per_link": 0, "in_flight_bytes": 0, "max_concurrent": 0},
 		"mpreg_retries_total":        {"": 5},
+		"mpreg_ejected_nodes":        {"": 35},
 		"mpreg_hedges_total":         {"": 6},
 		"mpreg_remakes_total":        {"": 7},
 		"mpreg_left_out_total":       {"": 27},

@@ -14,7 +14,16 @@ type Counts struct {
 	Rejected   int64 `json:"rejected,omitempty"`
 	TimedOut   int64 `json:"timed_out,omitempty"`
 	Partial    int64 `json:"partial,omitempty"`
+
+	// Severity is the level that Errors have reached on the node, with hysteresis.
+	Severity int `json:"severity,omitempty"`
 }
+
+// The values of [Counts.Severity] besides 0.
+const (
+	WarningSeverity  = 1
+	CriticalSeverity = 2
+)
 
 // Runs returns the number of calls that have run.
 func (c *Counts) Runs() int64 { return Histogram(c.Took).Count() }
@@ -33,4 +42,5 @@ func (c *Counts) Add(other *Counts) {
 	c.Rejected += other.Rejected
 	c.TimedOut += other.TimedOut
 	c.Partial += other.Partial
+	c.Severity = max(c.Severity, other.Severity)
 }

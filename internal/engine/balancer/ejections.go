@@ -1,0 +1,128 @@
+package balancer
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/route"
+	"github.com/mpreg/mpreg/internal/rpcerr/verdict"
+)
+
+// This file makes ejections visible to operators. It has no effect on routing.
+
+const (
+	// An ejection is lasting once the node has had bad calls for lastingEjection. It stays so until the node has been
+	// readmitted for as long, because a node that fails some of its calls is ejected and readmitted in turn.
+	lastingEjection = time.Minute
+
+	// It also takes minBadCalls more bad calls than good ones. Chance can eject a healthy node, and if calls are rare, its
+	// readmission takes minutes.
+	minBadCalls = 6
+
+	// unconfirmedEjection is how long an ejection is reported without a further call. Callers may have stopped.
+	unconfirmedEjection = 5 * time.Minute
+
+	// maxNetworkDelay is the duration up to which a slow success may be due to distance. Routing rightly avoids a replica on
+	// another continent, but nothing is wrong with it.
+	maxNetworkDelay = 250 * time.Millisecond
+
+	// maxEjectedTargets limits the targets that are tracked for each node.
+	maxEjectedTargets = 256
+)
+
+// An Ejection describes a node that this node avoids, or has avoided until lately, for some of its functions.
+type Ejection struct {
+	Node    string
+	Current bool // false if the node has been readmitted
+	Lasting bool
+	Fails   bool // its latest bad call failed, and was not just slow
+	Since   time.Time
+}
+
+// ejections holds an episode for each such node. The zero value is ready for concurrent use.
+type ejections struct {
+	mu     sync.Mutex
+	byNode map[*route.Node]*episode
+}
+
+// An episode is a series of ejections of one node.
+type episode struct {
+	targets     map[*route.Target]bool // those that were ejected when one of their calls ended
+	first, last time.Time              // when such calls ended
+	excess      int                    // the bad calls less the good ones, but at least 0
+	lasting     bool
+	fails       bool
+}
+
+// noteEjected records the end of a call whose target is ejected.
+func (p *Picker) noteEjected(target *route.Target, function string, end route.Ending) {
+	fails := end.Verdict != verdict.Succeeded && end.Verdict != verdict.Interrupted
+	began := p.ejections.add(target, fails, end.Duration)
+	if name := p.nameOf(target.Node); began && p.node.LogThrottle.Allow("ejected "+name) {
+		p.node.Log.Warn("provider ejected: its calls fail or are slow where those of other replicas are not (logged at most once an hour)",
+			"peer_name", name, "function", function)
+	}
+}
+
+// add reports whether the call begins an episode.
+func (es *ejections) add(target *route.Target, fails bool, duration time.Duration) (began bool) {
+	es.mu.Lock()
+	defer es.mu.Unlock()
+	now := time.Now()
+	e, known := es.byNode[target.Node]
+	if !known {
+		if es.byNode == nil {
+			es.byNode = make(map[*route.Node]*episode)
+		}
+		e = &episode{targets: make(map[*route.Target]bool), first: now}
+		es.byNode[target.Node] = e
+	}
+	if len(e.targets) < maxEjectedTargets {
+		e.targets[target] = true
+	}
+	e.last = now
+	if fails || duration > maxNetworkDelay {
+		e.excess++
+		e.fails = fails
+	} else {
+		e.excess = max(e.excess-1, 0)
+	}
+	if e.excess >= minBadCalls && now.Sub(e.first) >= lastingEjection {
+		e.lasting = true
+	}
+	return !known
+}
+
+// Ejections returns the ejections of live nodes, sorted by name, and forgets those that have ended.
+func (p *Picker) Ejections() (list []Ejection) {
+	p.ejections.mu.Lock()
+	defer p.ejections.mu.Unlock()
+	for node, e := range p.ejections.byNode {
+		maps.DeleteFunc(e.targets, func(t *route.Target, _ bool) bool { return !t.IsEjected(p.clock()) })
+		current := len(e.targets) > 0
+		if !current {
+			e.excess = 0
+		}
+		quiet := time.Since(e.last)
+		recovered := !current && quiet > lastingEjection
+		gone := node != &p.node.Local && p.cluster.StateOf(node.ID) != gossip.Alive // which is a problem of its own
+		if recovered || gone || quiet > unconfirmedEjection {
+			delete(p.ejections.byNode, node)
+			continue
+		}
+		list = append(list, Ejection{Node: p.nameOf(node), Current: current, Lasting: e.lasting, Fails: e.fails, Since: e.first})
+	}
+	slices.SortFunc(list, func(a, b Ejection) int { return strings.Compare(a.Node, b.Node) })
+	return list
+}
+
+func (p *Picker) nameOf(n *route.Node) string {
+	if n == &p.node.Local {
+		return p.node.Name()
+	}
+	return p.cluster.NodeName(n.ID)
+}
