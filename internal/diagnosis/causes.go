@@ -74,6 +74,7 @@ func findCauses(problems []*Problem, functions []*function) map[*Problem]*Proble
 			}
 		}
 	}
+	explainEjections(problems, causeOf)
 	return causeOf
 }
 
@@ -104,6 +105,25 @@ func explainLosses(problems []*Problem) map[*Problem]*Problem {
 		}
 	}
 	return causeOf
+}
+
+// explainEjections joins an ejection with the problems that functions have on the same node. If several unrelated functions
+// have a problem there and nowhere else, the node is their cause. Otherwise the function says more, and comes first.
+func explainEjections(problems []*Problem, causeOf map[*Problem]*Problem) {
+	for _, ejection := range filter(problems, func(p *Problem) bool { return p.ejected != "" }) {
+		onNode := filter(problems, func(p *Problem) bool {
+			return p.Function != "" && p.Kind != Recent && slices.Contains(p.Nodes, ejection.ejected)
+		})
+		confined := filter(onNode, func(p *Problem) bool { return len(p.Nodes) == 1 && causeOf[p] == nil })
+		switch {
+		case len(confined) > 1:
+			for _, p := range confined {
+				causeOf[p] = ejection
+			}
+		case len(onNode) > 0 && rootCause(onNode[0], causeOf) != ejection:
+			causeOf[ejection] = onNode[0]
+		}
+	}
 }
 
 func rootCause(p *Problem, causeOf map[*Problem]*Problem) *Problem {

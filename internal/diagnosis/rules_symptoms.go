@@ -85,7 +85,26 @@ func symptomProblems(s *Sample, functions []*function, found []*Problem) (proble
 			p.Critical = p.Critical || r.Critical
 		}
 		p.Title = summary + after("on", nodeNames(nodes))
-		problems = append(problems, p.on(nodes...))
+		p.on(nodes...)
+		if name, ok := strings.CutPrefix(first.Subject, health.EjectionOf); ok && first.Kind == health.Down {
+			p.pointAtEjected(s, summary, name)
+		}
+		problems = append(problems, p)
 	}
 	return problems
+}
+
+// pointAtEjected makes p, the problem of the coordinators that avoid a node, a problem of that node.
+func (p *Problem) pointAtEjected(s *Sample, summary, name string) {
+	p.Title = summary
+	p.Detail = sentences(p.Detail, "It is avoided by "+health.Abbreviate(p.Nodes)+".")
+	p.ejected = name
+	var nodes []*Node
+	for i := range s.Nodes {
+		if n := &s.Nodes[i]; n.Live() && n.Member.Name == name {
+			nodes = append(nodes, n)
+		}
+	}
+	p.Nodes, p.NodeIDs = nil, nil
+	p.on(nodes...)
 }

@@ -17,6 +17,9 @@ const (
 	Event = "event"
 )
 
+// EjectionOf and the name of a node are the subject of the symptom that routing avoids that node.
+const EjectionOf = "ejection of "
+
 // Symptom mirrors mpreg.Symptom.
 type Symptom struct {
 	Kind     string    `json:"kind"`

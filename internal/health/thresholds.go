@@ -13,6 +13,9 @@ type Threshold struct {
 	RecoveryEvidence float64
 }
 
+// Sustained returns the threshold that a problem must keep exceeding, once it has exceeded t.
+func (t Threshold) Sustained() Threshold { return Threshold{Ratio: 0.7 * t.Ratio} }
+
 var (
 	// FaultThreshold applies to the errors that no healthy system has, such as panics and timeouts.
 	FaultThreshold = Threshold{Ratio: 0.01, Evidence: 4, RecoveryEvidence: 5}
@@ -57,6 +60,25 @@ func SlowCalls(calls, baseline Histogram) Share {
 		return ShareOf(0, calls.Count())
 	}
 	return calls.Above(max(SlowFrom(baseline.Median()), baseline.Quantile(TailQuantile)))
+}
+
+// ShiftedFrom returns the latency from which a call counts toward a slowdown of all calls. Unlike the limit of [SlowCalls], it
+// may lie within the baseline's tail, which can reach ten times its median. Only time can tell such a slowdown from a cache
+// that is warming up. calls must be enough to show the shape of the current latencies.
+func ShiftedFrom(calls, baseline Histogram) time.Duration {
+	const (
+		upperQuantile = 0.9
+		secondPeak    = 0.2 // a larger share of slow calls in the baseline is a second kind of call, and not a tail
+	)
+	slow := SlowFrom(baseline.Median())
+	switch {
+	case calls.Quantile(upperQuantile) >= SlowFrom(baseline.Quantile(upperQuantile)):
+		// The long calls are slower, so it remains to show that the short ones are. The median may lie in either peak.
+		return SlowFrom(baseline.Quantile(1 - SlowThreshold.Ratio))
+	case baseline.Above(slow).Ratio() > secondPeak:
+		return max(slow, baseline.Quantile(TailQuantile))
+	}
+	return slow
 }
 
 // IsHung reports whether a call that has made no progress for some time may be hung. Without a baseline, a hung call

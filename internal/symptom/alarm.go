@@ -28,8 +28,8 @@ func (a *alarm) raised() bool { return !a.since.IsZero() }
 
 // update must be called each time that the window has advanced.
 func (a *alarm) update(now time.Time, w *window, c condition) {
-	if last := len(w.intervals) - 1; last >= 0 && w.intervals[last].end.Equal(now) {
-		latest := c.affected(&w.intervals[last])
+	if current := w.latest(now); current != nil {
+		latest := c.affected(current)
 		if a.raised() {
 			a.calls = a.calls.Plus(latest)
 		} else if latest.Ratio() > c.threshold.Ratio {

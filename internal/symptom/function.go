@@ -13,6 +13,9 @@ const (
 	// baselineDelay is how long calls must be worse than their baseline. It allows for a burst of load, or a short warm-up.
 	baselineDelay = time.Minute
 
+	// shiftDelay is baselineDelay for calls that are slow, but within the tail of the baseline. It allows for a cold cache.
+	shiftDelay = 4*time.Minute + 30*time.Second
+
 	// canceledMargin is how far the share of canceled calls may rise above its baseline. No fixed share would do, because
 	// every subscription ends with a cancellation.
 	canceledMargin = 0.15
@@ -23,14 +26,26 @@ const (
 type function struct {
 	window   window
 	baseline baseline
+	updated  time.Time
 
-	faults, errors, outage, canceled, slow alarm
+	faults, errors, outage, canceled, slow, shifted alarm
+
+	// stalledMS is the longest time without progress among the calls that the rules judge.
+	stalledMS float64
 }
 
-// update is called at each sampleInterval, with the function's current counters.
-func (f *function) update(now time.Time, counters *observe.Activity) {
+// update is called at each sampleInterval, with the function's current counters. shards are the latest intervals of its
+// shards. Each shard is judged by itself, because shards may do different work, so these rules judge only the other calls.
+func (f *function) update(now time.Time, counters *observe.Activity, shards ...*interval) {
 	w := &f.window
-	f.learn(now, w.advance(now, counters))
+	f.updated = now
+	f.learn(now, w.advance(now, counters, shards...))
+	f.stalledMS = counters.OldestMS
+	for i := range counters.Shards {
+		if counters.Shards[i].OldestMS >= counters.OldestMS {
+			f.stalledMS = 0
+		}
+	}
 
 	faults := func(i *interval) health.Share { return health.ShareOf(i.runFaults, i.Runs()) }
 	f.faults.update(now, w, condition{faults, health.FaultThreshold, grace})
@@ -50,16 +65,20 @@ func (f *function) update(now time.Time, counters *observe.Activity) {
 
 	slow := func(i *interval) health.Share { return health.SlowCalls(i.Took, f.baseline.latency) }
 	f.slow.update(now, w, condition{slow, health.SlowThreshold, baselineDelay})
+	limit := health.ShiftedFrom(w.since(now.Add(-2*baselineDelay)).Took, f.baseline.latency)
+	shifted := func(i *interval) health.Share { return health.Histogram(i.Took).Above(limit) }
+	f.shifted.update(now, w, condition{shifted, health.SlowThreshold, baselineDelay})
 }
 
 // learn adds to the baseline the intervals that have passed through the window without being worse than it.
 func (f *function) learn(now time.Time, expired []interval) {
 	all := f.window.since(time.Time{})
-	worseSince := cmp.Or(f.slow.since, f.canceled.since)
+	worseSince := cmp.Or(f.shifted.since, f.slow.since, f.canceled.since)
 	switch {
 	case !worseSince.IsZero() && now.Sub(worseSince) >= memory:
 		f.baseline = baseline{}
 		f.slow = alarm{}
+		f.shifted = alarm{}
 		f.canceled = alarm{}
 	case !f.baseline.known(): // the first calls are all there is to compare with
 		f.baseline.add(now, f.window.since(now.Add(-sampleInterval/2)))
@@ -68,7 +87,7 @@ func (f *function) learn(now time.Time, expired []interval) {
 		// A queue that grows slowly would take the baseline with it.
 	default:
 		for i := range expired {
-			if expired[i].end.After(f.slow.cleared) && expired[i].end.After(f.canceled.cleared) {
+			if end := expired[i].end; end.After(f.slow.cleared) && end.After(f.shifted.cleared) && end.After(f.canceled.cleared) {
 				f.baseline.add(now, &expired[i].Counts)
 			}
 		}
@@ -111,21 +130,26 @@ func (f *function) fails() *health.Symptom {
 }
 
 func (f *function) isSlow() *health.Symptom {
-	if !f.slow.raised() {
+	since := f.slow.since
+	// Once listed, a slowdown stays listed when its calls fall back within the tail.
+	if f.shifted.raised() && (f.updated.Sub(f.shifted.since) >= shiftDelay || f.slow.cleared.After(f.shifted.since)) {
+		since = f.shifted.since
+	}
+	if since.IsZero() {
 		return nil
 	}
 	a := &f.window.counters
-	median := health.Histogram(f.window.since(f.slow.since).Took).Median()
+	median := health.Histogram(f.window.since(since).Took).Median()
 	detail := fmt.Sprintf("Its median is %s, against %s before.", health.Duration(median), health.Duration(f.baseline.latency.Median()))
 	if a.Running > 1 {
 		detail += fmt.Sprintf(" %d calls are running or queued.", a.Running)
 	}
-	return &health.Symptom{Kind: health.Slow, Summary: a.Name + " is slower than before", Detail: detail, Since: f.slow.since}
+	return &health.Symptom{Kind: health.Slow, Summary: a.Name + " is slower than before", Detail: detail, Since: since}
 }
 
 func (f *function) hangs() *health.Symptom {
 	a := &f.window.counters
-	stalled := time.Duration(a.OldestMS * float64(time.Millisecond))
+	stalled := time.Duration(f.stalledMS * float64(time.Millisecond))
 	if !health.IsHung(stalled, f.baseline.latency) {
 		return nil
 	}

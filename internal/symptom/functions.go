@@ -16,7 +16,8 @@ type functions struct {
 	inherited map[string]*health.Counts // the calls of older nodes, by key, until the function is called here
 
 	updated  time.Time
-	symptoms []health.Symptom // as of the latest update
+	latest   map[string]health.Counts // the calls of the latest interval, by the name of the function
+	symptoms []health.Symptom         // as of the latest update
 }
 
 // update is called at each sampleInterval.
@@ -25,7 +26,8 @@ func (fs *functions) update(now time.Time, activity []observe.Activity) {
 	fs.byKey = make(map[string]*function, len(before))
 	fs.updated = now
 	fs.symptoms = nil
-	for key, a := range entriesOf(activity) {
+	fs.latest = make(map[string]health.Counts)
+	judge := func(key string, a *observe.Activity, shards ...*interval) *interval {
 		f := before[key]
 		if f == nil {
 			f = new(function)
@@ -35,9 +37,23 @@ func (fs *functions) update(now time.Time, activity []observe.Activity) {
 			f.baseline.add(now, calls)
 			delete(fs.inherited, key)
 		}
-		f.update(now, a)
-		if len(a.Shards) == 0 { // otherwise each shard is judged by itself, because shards may do different work
-			fs.symptoms = append(fs.symptoms, f.symptoms()...)
+		f.update(now, a, shards...)
+		fs.symptoms = append(fs.symptoms, f.symptoms()...)
+		return f.window.latest(now)
+	}
+	for i := range activity {
+		a := &activity[i]
+		key := keyOf(a.Name, a.Locs)
+		var shards []*interval
+		for k := range a.Shards {
+			if calls := judge(shardKey(key, &a.Shards[k]), &a.Shards[k]); calls != nil {
+				shards = append(shards, calls)
+			}
+		}
+		if calls := judge(key, a, shards...); calls != nil {
+			sum := fs.latest[a.Name]
+			calls.addAllTo(&sum)
+			fs.latest[a.Name] = sum
 		}
 	}
 }
@@ -64,7 +80,7 @@ func entriesOf(list []observe.Activity) iter.Seq2[string, *observe.Activity] {
 			}
 			for k := range list[i].Shards {
 				shard := &list[i].Shards[k]
-				if !yield(keyOf(key+"\x00", shard.Locs), shard) {
+				if !yield(shardKey(key, shard), shard) {
 					return
 				}
 			}
@@ -74,4 +90,8 @@ func entriesOf(list []observe.Activity) iter.Seq2[string, *observe.Activity] {
 
 func keyOf(function string, locs []string) string {
 	return function + "\x00" + strings.Join(locs, "\x00")
+}
+
+func shardKey(registration string, shard *observe.Activity) string {
+	return keyOf(registration+"\x00", shard.Locs)
 }

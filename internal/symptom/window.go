@@ -27,18 +27,62 @@ type window struct {
 
 // An interval is the calls that have ended between two samples.
 type interval struct {
-	health.Counts
-	runFaults int64 // how many of Failed are faults
-	callers   []string
-	end       time.Time
+	health.Counts                // without the runs of shards
+	sharded       *health.Counts // those runs; nil if there are none
+	runFaults     int64          // how many of Failed are faults
+	callers       []string
+	end           time.Time
 }
 
-// advance ends the current interval, and returns the intervals that leave the window.
-func (w *window) advance(now time.Time, counters *observe.Activity) (expired []interval) {
+// separate moves the runs of a shard, which have ended in the same time, from i.Counts to i.sharded.
+func (i *interval) separate(shard *interval) {
+	moved := health.Counts{Failed: min(shard.Failed, i.Failed), Canceled: min(shard.Canceled, i.Canceled)}
+	if i.sharded == nil {
+		i.sharded = new(health.Counts)
+		i.Took = slices.Clone(i.Took) // it may be that of the counters
+	}
+	for bucket := range min(len(i.Took), len(shard.Took)) {
+		moved.Took = append(moved.Took, min(shard.Took[bucket], i.Took[bucket]))
+		i.Took[bucket] -= moved.Took[bucket]
+	}
+	i.Failed -= moved.Failed
+	i.Canceled -= moved.Canceled
+	i.runFaults -= min(shard.runFaults, i.runFaults)
+	i.sharded.Add(&moved)
+}
+
+// addAllTo adds the calls of i to sum, including those of shards.
+func (i *interval) addAllTo(sum *health.Counts) {
+	sum.Add(&i.Counts)
+	if i.sharded != nil {
+		sum.Add(i.sharded)
+	}
+}
+
+// latest returns the interval that has ended now, or nil if it had no calls.
+func (w *window) latest(now time.Time) *interval {
+	if last := len(w.intervals) - 1; last >= 0 && w.intervals[last].end.Equal(now) {
+		return &w.intervals[last]
+	}
+	return nil
+}
+
+// advance ends the current interval, and returns the intervals that leave the window. shards are the intervals of the
+// registration's shards.
+func (w *window) advance(now time.Time, counters *observe.Activity, shards ...*interval) (expired []interval) {
 	current := w.current(now, counters)
 	w.counters = *counters
-	if current.Runs() > 0 || current.Errors > 0 {
-		w.intervals = append(w.intervals, current)
+	for _, shard := range shards {
+		current.separate(shard)
+	}
+	return w.add(&current)
+}
+
+// add appends an interval unless it is empty, and returns the intervals that leave the window.
+func (w *window) add(current *interval) (expired []interval) {
+	now := current.end
+	if current.Runs() > 0 || current.Errors > 0 || current.sharded != nil {
+		w.intervals = append(w.intervals, *current)
 	}
 	for len(w.intervals) > maxIntervals || (len(w.intervals) > 0 && now.Sub(w.intervals[0].end) > maxWindowAge) {
 		expired = append(expired, w.intervals[0])
@@ -89,7 +133,12 @@ func (w *window) since(start time.Time) *health.Counts {
 // publish completes an entry of the node's activity with the calls since start.
 func (w *window) publish(start, now time.Time, a *observe.Activity) {
 	current := w.current(now, a)
-	a.Recent = w.since(start.Add(sampleInterval / 2)) // a sample may have been taken slightly late
+	a.Recent = new(health.Counts)
+	for i := range w.intervals {
+		if w.intervals[i].end.After(start.Add(sampleInterval / 2)) { // a sample may have been taken slightly late
+			w.intervals[i].addAllTo(a.Recent)
+		}
+	}
 	a.Recent.Add(&current.Counts)
 	a.Recent.Seconds = max(now.Sub(start), time.Second).Seconds()
 	a.Idle = a.Recent.Runs() == 0 && a.Recent.Errors == 0 && a.Running == 0

@@ -60,6 +60,35 @@ var incidents = []scenario{
 		serve: behindGateways(failsAt(0.05, mpreg.Errorf(mpreg.Unavailable, "too many connections")))},
 	{name: "slow-without-timeouts", healthy: 3 * minute, first: "^get is slower", run: shoppers,
 		serve: behindCheckout(faulty(func(ctx context.Context, w *world, _ int) error { return w.work(ctx, 250*ms, 0.4) }))},
+	{name: "tenfold-log-normal", healthy: 5 * minute, settle: 5 * minute, first: "^get is slower", run: patientUsers, serve: tenfold(logNormal(1))},
+	{name: "tenfold-heavy-tail", healthy: 5 * minute, settle: 5 * minute, first: "^get is slower", run: patientUsers, serve: tenfold(logNormal(1.3))},
+	{name: "tenfold-few-misses", healthy: 5 * minute, settle: 5 * minute, first: "^get is slower", run: patientUsers, serve: tenfold(twoPeaked(fixed(0.15)))},
+	{name: "tenfold-many-misses", healthy: 5 * minute, settle: 5 * minute, first: "^get is slower", run: patientUsers, serve: tenfold(twoPeaked(fixed(0.5)))},
+	{name: "many-rejected", healthy: 3 * minute, first: "^get rejects", serve: plain, run: mistypingAt(0.4)},
+	{name: "many-rejected-behind-gateways", nodes: 5, healthy: 3 * minute, first: "^get rejects", serve: behindGateways(plain), run: mistypingAt(0.4)},
+	{name: "slow-crash-loop", healthy: 3 * minute, settle: 4 * minute, first: "crash loop", serve: plain, run: users,
+		begin: func(w *world) {
+			for w.faulty.Load() {
+				w.kill(2)
+				w.wait(2 * second)
+				w.Node(2).Restart()
+				w.wait(88 * second)
+			}
+		}},
+	{name: "replica-ejected", nodes: 5, healthy: 3 * minute, first: "node-3 is ejected|fails on node-3",
+		serve: behindGateways(func(w *world, node int, s *mpreg.Server) {
+			for i := range 40 {
+				s.MustRegister(fmt.Sprint("f", i), func(ctx context.Context) error {
+					return either(node == 3 && w.faulty.Load(), errors.New("database: connection refused"), w.work(ctx, 10*ms, 0.3))
+				})
+			}
+		}),
+		run: func(w *world) {
+			w.arrive(steady(5), func(ctx context.Context, c *mpreg.Client) error {
+				_, err := c.Call(ctx, fmt.Sprint("f", w.id()%40))
+				return err
+			})
+		}},
 	{name: "shard-lost", healthy: 3 * minute, first: "node-2 (is dead|died)",
 		serve: func(_ *world, node int, s *mpreg.Server) {
 			s.MustRegister("search", func() {}, fmt.Sprint("shard=", node))

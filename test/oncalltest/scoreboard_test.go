@@ -42,7 +42,8 @@ type scenario struct {
 	serve   func(w *world, node int, s *mpreg.Server)
 	run     func(w *world) // starts the callers, and may go on
 
-	first         string // of an incident: a pattern for the title and detail of the first problem
+	first         string        // of an incident: a pattern for the title and detail of the first problem
+	settle        time.Duration // replaces the constant, unless it is 0
 	begin, repair func(w *world)
 }
 
@@ -73,7 +74,7 @@ func (sc *scenario) wantQuiet(t *testing.T) {
 
 func (sc *scenario) wantOneProblem(t *testing.T) {
 	views, alerts := sc.play(t)
-	during := views[(sc.healthy+settle)/step : (sc.healthy+faultLasts)/step]
+	during := views[(sc.healthy+cmp.Or(sc.settle, settle))/step : (sc.healthy+faultLasts)/step]
 	if got := sc.score(t, during); 10*got.right < 9*len(during) || got.flips > 2 {
 		t.Errorf("got %+v of %d views, want 90%% right and at most 2 flips", got, len(during))
 	}

@@ -2,6 +2,7 @@ package oncalltest_test
 
 import (
 	"context"
+	"time"
 
 	"github.com/mpreg/mpreg"
 )
@@ -79,4 +80,41 @@ func either[T any](condition bool, then, otherwise T) T {
 		return then
 	}
 	return otherwise
+}
+
+// A latency takes the time of one call, multiplied by a factor.
+type latency func(ctx context.Context, w *world, factor time.Duration) error
+
+func logNormal(sigma float64) latency {
+	return func(ctx context.Context, w *world, factor time.Duration) error {
+		return w.work(ctx, factor*50*ms, sigma)
+	}
+}
+
+// twoPeaked is the latency of a cache whose share of misses may change with time.
+func twoPeaked(misses func(*world) float64) latency {
+	return func(ctx context.Context, w *world, factor time.Duration) error {
+		return w.work(ctx, factor*either(w.chance(misses(w)), 400*ms, 15*ms), 0.3)
+	}
+}
+
+func fixed(share float64) func(*world) float64 { return func(*world) float64 { return share } }
+
+// tenfold serves a function whose calls take ten times as long during the incident.
+func tenfold(work latency) func(*world, int, *mpreg.Server) {
+	return get(func(ctx context.Context, w *world, _, _ int) (string, error) {
+		return "", work(ctx, w, either[time.Duration](w.faulty.Load(), 10, 1))
+	})
+}
+
+func patientUsers(w *world) { w.load("get", 10*minute, steady(3)) }
+
+// mistypingAt makes two calls a second, of which a share have an invalid argument during the incident.
+func mistypingAt(share float64) func(*world) {
+	return func(w *world) {
+		w.arrive(steady(2), func(ctx context.Context, c *mpreg.Client) error {
+			_, err := c.Call(ctx, "get", either[any](w.faulty.Load() && w.chance(share), "12x", w.id()))
+			return err
+		})
+	}
 }
