@@ -78,13 +78,13 @@ func checkTag(parent reflect.Type, f reflect.StructField, tag string) error {
 		switch part {
 		case "omitempty", "omitnil", "omitzero", "structonly", "nostructlevel":
 		case "keys":
-			before = before + "keys,"
+			before += "keys,"
 			after = ",endkeys"
 		case "endkeys":
 			before = before[:strings.LastIndex(before, "keys,")]
 			after = ""
 		case "dive":
-			before = before + "dive,"
+			before += "dive,"
 			rules = []string{"omitnil"}
 		default:
 			rules = splitRules(part)

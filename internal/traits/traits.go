@@ -85,7 +85,7 @@ func Of(t reflect.Type) *Type {
 	}
 	built := make(builder)
 	root := built.add(t)
-	for built.propagate() { //nolint:revive // a recursive type needs several rounds
+	for built.propagate() { // a recursive type needs several rounds
 	}
 	for typ, traits := range built {
 		cache.Add(typ, traits)

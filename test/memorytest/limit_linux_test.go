@@ -256,8 +256,8 @@ func TestPausedStreamsFitAHardLimit(t *testing.T) {
 					var err error
 					for _, err = range mpreg.Stream[codec.Value](t.Context(), client, test.function, test.itemSize) {
 						if time.Now().After(resume) {
-break
-}
+							break
+						}
 						testkit.Delay(time.Until(resume))
 					}
 					n.record(err)

@@ -83,18 +83,18 @@ func either[T any](condition bool, then, otherwise T) T {
 }
 
 // A latency takes the time of one call, multiplied by a factor.
-type latency func(ctx context.Context, w *world, factor time.Duration) error
+type latency func(ctx context.Context, w *world, factor int) error
 
 func logNormal(sigma float64) latency {
-	return func(ctx context.Context, w *world, factor time.Duration) error {
-		return w.work(ctx, factor*50*ms, sigma)
+	return func(ctx context.Context, w *world, factor int) error {
+		return w.work(ctx, time.Duration(factor)*50*ms, sigma)
 	}
 }
 
 // twoPeaked is the latency of a cache whose share of misses may change with time.
 func twoPeaked(misses func(*world) float64) latency {
-	return func(ctx context.Context, w *world, factor time.Duration) error {
-		return w.work(ctx, factor*either(w.chance(misses(w)), 400*ms, 15*ms), 0.3)
+	return func(ctx context.Context, w *world, factor int) error {
+		return w.work(ctx, time.Duration(factor)*either(w.chance(misses(w)), 400*ms, 15*ms), 0.3)
 	}
 }
 
@@ -103,7 +103,7 @@ func fixed(share float64) func(*world) float64 { return func(*world) float64 { r
 // tenfold serves a function whose calls take ten times as long during the incident.
 func tenfold(work latency) func(*world, int, *mpreg.Server) {
 	return get(func(ctx context.Context, w *world, _, _ int) (string, error) {
-		return "", work(ctx, w, either[time.Duration](w.faulty.Load(), 10, 1))
+		return "", work(ctx, w, either(w.faulty.Load(), 10, 1))
 	})
 }
 
