@@ -67,16 +67,21 @@ func SlowCalls(calls, baseline Histogram) Share {
 // that is warming up. calls must be enough to show the shape of the current latencies.
 func ShiftedFrom(calls, baseline Histogram) time.Duration {
 	const (
+		lowerQuantile = 0.2
 		upperQuantile = 0.9
 		secondPeak    = 0.2 // a larger share of slow calls in the baseline is a second kind of call, and not a tail
 	)
 	slow := SlowFrom(baseline.Median())
+	beyondTail := max(slow, baseline.Quantile(TailQuantile))
 	switch {
+	case calls.Quantile(lowerQuantile) < 3*baseline.Quantile(lowerQuantile):
+		// The short calls are as fast as before, so only the mix has changed, as it does during a batch job.
+		return beyondTail
 	case calls.Quantile(upperQuantile) >= SlowFrom(baseline.Quantile(upperQuantile)):
 		// The long calls are slower, so it remains to show that the short ones are. The median may lie in either peak.
 		return SlowFrom(baseline.Quantile(1 - SlowThreshold.Ratio))
 	case baseline.Above(slow).Ratio() > secondPeak:
-		return max(slow, baseline.Quantile(TailQuantile))
+		return beyondTail
 	}
 	return slow
 }

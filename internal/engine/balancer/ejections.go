@@ -19,9 +19,9 @@ const (
 	// readmitted for as long, because a node that fails some of its calls is ejected and readmitted in turn.
 	lastingEjection = time.Minute
 
-	// It also takes minBadCalls more bad calls than good ones. Chance can eject a healthy node, and if calls are rare, its
+	// It also takes minBadCalls failed or slow calls in a row. Chance can eject a healthy node, and if calls are rare, its
 	// readmission takes minutes.
-	minBadCalls = 6
+	minBadCalls = 10
 
 	// unconfirmedEjection is how long an ejection is reported without a further call. Callers may have stopped.
 	unconfirmedEjection = 5 * time.Minute
@@ -39,7 +39,7 @@ type Ejection struct {
 	Node    string
 	Current bool // false if the node has been readmitted
 	Lasting bool
-	Fails   bool // its latest bad call failed, and was not just slow
+	Fails   bool // the calls of a lasting ejection fail, and are not just slow
 	Since   time.Time
 }
 
@@ -51,11 +51,21 @@ type ejections struct {
 
 // An episode is a series of ejections of one node.
 type episode struct {
-	targets     map[*route.Target]bool // those that were ejected when one of their calls ended
-	first, last time.Time              // when such calls ended
-	excess      int                    // the bad calls less the good ones, but at least 0
-	lasting     bool
-	fails       bool
+	targets      map[*route.Target]bool // those that were ejected when one of their calls ended
+	first, last  time.Time              // when such calls ended
+	failed, slow streak
+	lasting      bool
+	fails        bool
+}
+
+// A streak counts the calls in a row that have some property.
+type streak int
+
+func (s *streak) update(continues bool) {
+	*s++
+	if !continues {
+		*s = 0
+	}
 }
 
 // noteEjected records the end of a call whose target is ejected.
@@ -85,14 +95,11 @@ func (es *ejections) add(target *route.Target, fails bool, duration time.Duratio
 		e.targets[target] = true
 	}
 	e.last = now
-	if fails || duration > maxNetworkDelay {
-		e.excess++
-		e.fails = fails
-	} else {
-		e.excess = max(e.excess-1, 0)
-	}
-	if e.excess >= minBadCalls && now.Sub(e.first) >= lastingEjection {
+	e.failed.update(fails)
+	e.slow.update(duration > maxNetworkDelay)
+	if max(e.failed, e.slow) >= minBadCalls && now.Sub(e.first) >= lastingEjection {
 		e.lasting = true
+		e.fails = e.failed >= e.slow
 	}
 	return !known
 }
@@ -105,7 +112,7 @@ func (p *Picker) Ejections() (list []Ejection) {
 		maps.DeleteFunc(e.targets, func(t *route.Target, _ bool) bool { return !t.IsEjected(p.clock()) })
 		current := len(e.targets) > 0
 		if !current {
-			e.excess = 0
+			e.failed, e.slow = 0, 0
 		}
 		quiet := time.Since(e.last)
 		recovered := !current && quiet > lastingEjection
