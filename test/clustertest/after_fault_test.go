@@ -44,6 +44,33 @@ func TestClientLeavesACrashedNodeForFreeOnlyOnce(t *testing.T) {
 	})
 }
 
+func TestABurstDoesNotCrashEachNodeInTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newEmbeddedCluster(t, 5, func(int, *mpreg.Server) error { return nil })
+		c.Node(4).Server().MustRegister("nap", testkit.Delay)
+		c.WaitConverged()
+		client := c.ClientOf([]int{0, 1, 2, 3}, mpreg.Idempotent(), mpreg.WithLogger(testkit.Quiet))
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		for range 300 {
+			callers.Go(func() { _, _ = client.Call(t.Context(), "nap", 5*time.Second) })
+		}
+		crashed := make(map[*mpregtest.Node]bool)
+		for range 20 {
+			testkit.Pass(time.Second)
+			for _, node := range c.Nodes()[:4] {
+				if !crashed[node] && node.Server().Status().InFlight > 200 {
+					crashed[node] = true
+					node.Kill()
+				}
+			}
+		}
+		if len(crashed) != 2 {
+			t.Errorf("got %d crashed nodes, want 2", len(crashed))
+		}
+	})
+}
+
 func TestEjectionIsVisibleUntilRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var journal testkit.Journal

@@ -37,6 +37,8 @@ export class Exchange {
   #inFlight = false;
   #deliveredItems = false;
   #firstFailureAt?: number;
+  /** Only one move is free, or requests that crash their coordinator would crash each node in turn. */
+  #movedForFree = false;
   #renewedToken = false;
   #cancelTimer?: Cancel;
   #aborted?: { reason: unknown };
@@ -274,7 +276,10 @@ export class Exchange {
     // A load balancer may send several connections in a row to nodes that are stopping.
     if (kind === "free") return !exhausted || Boolean(wait) || now < (this.#firstFailureAt ??= now) + outageGrace;
     if (exhausted || now >= this.#deadline) return false;
-    if (isNodeLoss(failure) && this.#connection.retryBudget.isIsolatedLoss(link)) return true;
+    if (isNodeLoss(failure) && this.#connection.retryBudget.isIsolatedLoss(link) && !this.#movedForFree) {
+      this.#movedForFree = true;
+      return true;
+    }
     if (this.#connection.retryBudget.withdraw()) return true;
     failure.details.retry_budget = "exhausted";
     return false;

@@ -110,6 +110,7 @@ class Exchange:
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
         self._attempts = 0
+        self._moved_for_free = False  # only once, or requests that crash their coordinator would crash each node
         self._started: list[Error] = []  # failures of earlier attempts that may have started a command
         self._received = 0  # stream items
 
@@ -255,7 +256,8 @@ class Exchange:
             return self._options.wait or self._attempts < policy.max_attempts
         if self._attempts >= policy.max_attempts:
             return False
-        free = _is_node_loss(failure) and policy.is_isolated_loss(connection)
+        free = _is_node_loss(failure) and policy.is_isolated_loss(connection) and not self._moved_for_free
+        self._moved_for_free |= free
         if not free and not policy.withdraw():
             failure.details["retry_budget"] = "exhausted"
             return False
