@@ -65,8 +65,13 @@ func (s Streams) awaitUse(ctx context.Context) bool {
 		return true
 	}
 	reads := s.Input.Reads()
+	bursts := 0 // a single burst of reads may have fetched all that was left
 	for s.Input != nil && !s.Input.Ended() {
-		if s.Input.Reading() || s.Input.Reads() != reads {
+		if latest := s.Input.Reads(); latest != reads {
+			reads = latest
+			bursts++
+		}
+		if s.Input.Reading() || bursts > 1 {
 			return true
 		}
 		if !sleep(ctx, time.Second) {

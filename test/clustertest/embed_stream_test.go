@@ -91,7 +91,11 @@ func TestUploadEndsOnlyWhileItIsReadAfterItsKeyMoves(t *testing.T) {
 	}{
 		"read to its end":       {func(r io.Reader) error { return iotest.TestReader(r, []byte("[1]")) }, true},
 		"read as far as needed": {func(r io.Reader) error { return json.NewDecoder(r).Decode(new(any)) }, true},
-		"still being read":      {func(r io.Reader) error { return json.NewDecoder(r).Decode(new(any)) }, false},
+		"read late": {func(r io.Reader) error {
+			testkit.Delay(40*time.Second + 300*time.Millisecond)
+			return json.NewDecoder(r).Decode(new(any))
+		}, true},
+		"still being read": {func(r io.Reader) error { return json.NewDecoder(r).Decode(new(any)) }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
