@@ -59,31 +59,26 @@ func SlowCalls(calls, baseline Histogram) Share {
 	if baseline.Count() < MinBaseline {
 		return ShareOf(0, calls.Count())
 	}
-	return calls.Above(max(SlowFrom(baseline.Median()), baseline.Quantile(TailQuantile)))
+	return calls.Above(beyondTail(baseline))
 }
 
 // ShiftedFrom returns the latency from which a call counts toward a slowdown of all calls. Unlike the limit of [SlowCalls], it
 // may lie within the baseline's tail, which can reach ten times its median. Only time can tell such a slowdown from a cache
 // that is warming up. calls must be enough to show the shape of the current latencies.
 func ShiftedFrom(calls, baseline Histogram) time.Duration {
-	const (
-		lowerQuantile = 0.2
-		upperQuantile = 0.9
-		secondPeak    = 0.2 // a larger share of slow calls in the baseline is a second kind of call, and not a tail
-	)
-	slow := SlowFrom(baseline.Median())
-	beyondTail := max(slow, baseline.Quantile(TailQuantile))
-	switch {
-	case calls.Quantile(lowerQuantile) < 3*baseline.Quantile(lowerQuantile):
-		// The short calls are as fast as before, so only the mix has changed, as it does during a batch job.
-		return beyondTail
-	case calls.Quantile(upperQuantile) >= SlowFrom(baseline.Quantile(upperQuantile)):
-		// The long calls are slower, so it remains to show that the short ones are. The median may lie in either peak.
-		return SlowFrom(baseline.Quantile(1 - SlowThreshold.Ratio))
-	case baseline.Above(slow).Ratio() > secondPeak:
-		return beyondTail
+	// If only one end of the range has moved, the mix of calls has changed: a batch job has begun, or short calls have stopped.
+	const shortCalls, longCalls = 0.2, 0.97
+	shortMoved := calls.Quantile(shortCalls) >= 3*baseline.Quantile(shortCalls)
+	longMoved := calls.Quantile(longCalls) >= 2*baseline.Quantile(TailQuantile)
+	tailIsKnown := baseline.Count() >= 5*MinBaseline
+	if !shortMoved || !longMoved || !tailIsKnown {
+		return beyondTail(baseline)
 	}
-	return slow
+	return SlowFrom(baseline.Quantile(1 - SlowThreshold.Ratio)) // with two peaks, the median may lie in the upper one
+}
+
+func beyondTail(baseline Histogram) time.Duration {
+	return max(SlowFrom(baseline.Median()), baseline.Quantile(TailQuantile))
 }
 
 // IsHung reports whether a call that has made no progress for some time may be hung. Without a baseline, a hung call

@@ -73,7 +73,7 @@ func (f *function) update(now time.Time, counters *observe.Activity, shards ...*
 // learn adds to the baseline the intervals that have passed through the window without being worse than it.
 func (f *function) learn(now time.Time, expired []interval) {
 	all := f.window.since(time.Time{})
-	worseSince := cmp.Or(f.shifted.since, f.slow.since, f.canceled.since)
+	worseSince := cmp.Or(f.slow.since, f.canceled.since, f.shifted.since)
 	switch {
 	case !worseSince.IsZero() && now.Sub(worseSince) >= memory:
 		f.baseline = baseline{}

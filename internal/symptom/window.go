@@ -51,6 +51,9 @@ func (i *interval) separate(shard *interval) {
 	i.sharded.Add(&moved)
 }
 
+// isEmpty reports whether i has no calls besides the runs of shards.
+func (i *interval) isEmpty() bool { return i.Runs() == 0 && i.Errors <= 0 }
+
 // addAllTo adds the calls of i to sum, including those of shards.
 func (i *interval) addAllTo(sum *health.Counts) {
 	sum.Add(&i.Counts)
@@ -81,7 +84,9 @@ func (w *window) advance(now time.Time, counters *observe.Activity, shards ...*i
 // add appends an interval unless it is empty, and returns the intervals that leave the window.
 func (w *window) add(current *interval) (expired []interval) {
 	now := current.end
-	if current.Runs() > 0 || current.Errors > 0 || current.sharded != nil {
+	// The calls of shards are only published. They must not displace the registration's other calls, which may be rare.
+	w.intervals = slices.DeleteFunc(w.intervals, func(i interval) bool { return i.isEmpty() && now.Sub(i.end) > recentSpan+sampleInterval })
+	if !current.isEmpty() || current.sharded != nil {
 		w.intervals = append(w.intervals, *current)
 	}
 	for len(w.intervals) > maxIntervals || (len(w.intervals) > 0 && now.Sub(w.intervals[0].end) > maxWindowAge) {

@@ -45,6 +45,8 @@ var healthy = []scenario{
 		run: func(w *world) { users(w); w.wait(40 * minute); w.deploy() }},
 	{name: "log-normal", healthy: 30 * minute, run: patientUsers, serve: tenfold(logNormal(1))},
 	{name: "two-peaks", healthy: 30 * minute, run: patientUsers, serve: tenfold(twoPeaked(fixed(0.6)))},
+	{name: "only-long-calls-remain", nodes: 5, healthy: 25 * minute, run: patientUsers,
+		serve: behindGateways(tenfold(twoPeaked(func(w *world) float64 { return either(w.minutes() < 15, 0.1, 1) })))},
 	{name: "drifting-peaks", healthy: 40 * minute, run: patientUsers, // the misses rise from 35% to 80%, and fall again
 		serve: tenfold(twoPeaked(func(w *world) float64 { return 0.35 + 0.45*math.Sin(w.minutes()/40*math.Pi) }))},
 	{name: "heavy-tail", healthy: 40 * minute, // the median is 0.3 s, and the 99th percentile 6 s

@@ -71,7 +71,8 @@ func (s *streak) update(continues bool) {
 // noteEjected records the end of a call whose target is ejected.
 func (p *Picker) noteEjected(target *route.Target, function string, end route.Ending) {
 	fails := end.Verdict != verdict.Succeeded && end.Verdict != verdict.Interrupted
-	began := p.ejections.add(target, fails, end.Duration)
+	slow := end.Verdict == verdict.Interrupted || end.Duration > maxNetworkDelay
+	began := p.ejections.add(target, fails, slow)
 	if name := p.nameOf(target.Node); began && p.node.LogThrottle.Allow("ejected "+name) {
 		p.node.Log.Warn("provider ejected: its calls fail or are slow where those of other replicas are not (logged at most once an hour)",
 			"peer_name", name, "function", function)
@@ -79,7 +80,7 @@ func (p *Picker) noteEjected(target *route.Target, function string, end route.En
 }
 
 // add reports whether the call begins an episode.
-func (es *ejections) add(target *route.Target, fails bool, duration time.Duration) (began bool) {
+func (es *ejections) add(target *route.Target, fails, slow bool) (began bool) {
 	es.mu.Lock()
 	defer es.mu.Unlock()
 	now := time.Now()
@@ -96,7 +97,7 @@ func (es *ejections) add(target *route.Target, fails bool, duration time.Duratio
 	}
 	e.last = now
 	e.failed.update(fails)
-	e.slow.update(duration > maxNetworkDelay)
+	e.slow.update(slow)
 	if max(e.failed, e.slow) >= minBadCalls && now.Sub(e.first) >= lastingEjection {
 		e.lasting = true
 		e.fails = e.failed >= e.slow
