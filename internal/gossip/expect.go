@@ -26,12 +26,20 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 		return r.lacksMetadata() && !overdue
 	}
 	switch {
-	case m.eager() && slices.ContainsFunc(m.seeds, untried):
+	case m.eager() && slices.ContainsFunc(m.seeds, untried), m.firstExchangeIsOpen(now):
 		return true
 	case len(m.links.sorted) == 0:
 		return m.leaving() && m.ExpectsLinks(now)
 	}
 	return slices.ContainsFunc(m.links.sorted, unknown) || m.AwaitsMembers(now) || slices.ContainsFunc(m.view.sorted, stale)
+}
+
+// firstExchangeIsOpen reports whether a node that has just started knows a peer, but has no link over which it has compared
+// its view. That includes the moment in which one link replaces another, because both nodes have dialed. The node must not
+// take its partial view for the cluster then, or it would claim the keys of other nodes.
+func (m *Machine) firstExchangeIsOpen(now time.Duration) bool {
+	hasJustStarted := now-m.self.since < firstContactTimeout && !m.leaving()
+	return hasJustStarted && m.view.live > 1 && !slices.ContainsFunc(m.links.sorted, func(l *link) bool { return l.compared })
 }
 
 // ExpectsLinks reports whether the local node accepts no connections and is still connecting to its monitors, which are to

@@ -54,3 +54,13 @@ func TestSuccessorEndsTheBackoffOfDials(t *testing.T) {
 		}
 	}
 }
+
+// The peers of a restarted node dial it while it dials them, so its first link is often replaced.
+func TestNewNodeExpectsMetadataWhileItsLinkIsReplaced(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers("peer")
+	l.drop("peer", gossip.Closed)
+	if !l.m.ExpectsMetadata(l.now) || l.m.ExpectsMetadata(l.now+5*second) {
+		t.Error("want metadata to be expected at first, but not for long")
+	}
+}
