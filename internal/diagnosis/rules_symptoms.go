@@ -4,9 +4,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/health"
+	"github.com/mpreg/mpreg/internal/observe"
 )
 
 // A report is a symptom that a node has found in itself.
@@ -88,6 +90,7 @@ func symptomProblems(s *Sample, functions []*function, found []*Problem) (proble
 		p.on(nodes...)
 		if name, ok := strings.CutPrefix(first.Subject, health.EjectionOf); ok && first.Kind == health.Down {
 			p.pointAtEjected(s, summary, name)
+			p.quoteEjected(s, functions)
 		}
 		problems = append(problems, p)
 	}
@@ -107,4 +110,18 @@ func (p *Problem) pointAtEjected(s *Sample, summary, name string) {
 	}
 	p.Nodes, p.NodeIDs = nil, nil
 	p.on(nodes...)
+}
+
+// quoteEjected adds the latest failure on the ejected node to p.
+func (p *Problem) quoteEjected(s *Sample, functions []*function) {
+	var latest time.Time
+	for _, f := range functions {
+		for _, e := range f.errors {
+			isFailure := e.outcome() == observe.Error || e.outcome() == observe.Fault
+			if isFailure && e.Node == p.ejected && s.isRecent(e) && e.Time.After(latest) {
+				latest = e.Time
+				p.Message = e.Message
+			}
+		}
+	}
 }

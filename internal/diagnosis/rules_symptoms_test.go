@@ -17,6 +17,7 @@ func TestSymptoms(t *testing.T) {
 	slow := func(name string) mpreg.Symptom {
 		return mpreg.Symptom{Kind: "slow", Subject: name, Function: name, Detail: "Figures."}
 	}
+	ejected := mpreg.Symptom{Kind: "down", Subject: "ejection of c", Summary: "c is ejected"}
 	slowSince := slow("f")
 	slowSince.Since = ago(time.Minute)
 	joined := mpreg.Symptom{Kind: "event", Function: "f", Summary: "worker new.py started"}
@@ -36,6 +37,13 @@ func TestSymptoms(t *testing.T) {
 		"one problem for all nodes": {
 			[]node{withSymptoms(alive("a"), refused), withSymptoms(alive("b"), critical), alive("c")},
 			[]string{"critical: Callers are refused on a, b. 9 times. It began 1 min ago. [no keys]"},
+		},
+		"an ejected replica": {
+			[]node{
+				withSymptoms(alive("a"), ejected), withSymptoms(alive("b"), ejected),
+				withErrors(alive("c", ran("f", 99, ms12)), failure("f", "c", mpreg.Failed, "no database", 0)),
+			},
+			[]string{"warning: c is ejected. It is avoided by a, b. [no database]"},
 		},
 		"an avoided worker": {
 			[]node{withErrors(withSymptoms(alive("a", ran("f", 99, ms12)), mpreg.Symptom{Kind: "down", Function: "f", Summary: "A worker is avoided"}),
