@@ -117,7 +117,7 @@ func nearLimitError(limit string, value int64, what string) *rpcerr.Error {
 
 // CheckLink returns an error if the process has no memory for a client's connection besides the open ones.
 func (c *Controller) CheckLink(open int) *rpcerr.Error {
-	c.beforeAllocating(requestOverhead)
+	c.notice(requestOverhead)
 	if c.NearMemoryLimit() && int64(open) >= c.hard.MaxLinks {
 		return nearLimitError("links", c.hard.MaxLinks, "connections")
 	}
