@@ -64,8 +64,10 @@ func (b *targetBuilder) planTyped(t *target) {
 		t.typedForm = formInt
 	case formPointer, formSlice, formArray, formMap:
 		t.callsMethods = t.elem.callsMethods
-		isTable := t.form != formPointer && t.elem.isContainer()
-		t.hasRows = t.elem.hasRows || isTable
+		t.hasRows = t.elem.hasRows // also true for the unfinished element of a recursive type, which must not be inspected
+		if !t.hasRows && t.form != formPointer {
+			t.hasRows = t.elem.isContainer()
+		}
 		// A pointer may point to itself, and so would never consume input.
 		mayLoop := t.form == formPointer && t.elem.form == formPointer
 		hasSlowKeys := t.form == formMap && !t.key.isTypedKey()
