@@ -182,7 +182,7 @@ class BlockingCaller(AsyncCaller):
     """Makes each call in a thread, so that several threads share a client."""
 
     cluster_type = mpreg.BlockingCluster
-    threads = concurrent.futures.ThreadPoolExecutor(32)
+    threads = concurrent.futures.ThreadPoolExecutor(160)
 
     def token_callback(self, client):
         return lambda: suite.invoke(client, "token", None).result()
