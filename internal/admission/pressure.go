@@ -151,7 +151,7 @@ func (a *account) hasHeadroom() bool {
 func (a *account) fitsShareOfMargin() bool {
 	c := a.controller
 	headroom := c.headroom()
-	margin := headroom.Critical - max(headroom.Near, 0)
+	margin := headroom.Critical - max(headroom.Near, c.results.unread.Load()) // the JSON protocol may yet copy those results
 	own := (a.calls()+1)*a.forecast.size + a.quota.unread.Load()
 	return resultFactor*own <= margin/max(c.results.charged, 1)
 }

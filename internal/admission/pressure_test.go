@@ -113,7 +113,7 @@ func TestALightClientDoesNotWaitForHeadroom(t *testing.T) {
 		slowReader, light := admission.Payer{Quota: c.NewQuota()}, admission.Payer{Quota: c.NewQuota()}
 		c.LearnResult(slowReader, admission.Result{Function: "f", Size: size, Elapsed: time.Second})
 		c.AddUnread(slowReader.Quota, 8*size)
-		*gauge = fixedGauge{critical: 4 * size}
+		*gauge = fixedGauge{critical: 12 * size}
 		blocked, slowReady := c.ReserveResult(slowReader, "f")
 		defer blocked.Release()
 		r, lightReady := c.ReserveResult(light, "f")

@@ -13,7 +13,7 @@ func (c *Controller) checkAllocation(size, margin int64) *rpcerr.Error {
 	if c.hard == nil || size < minLargeResult {
 		return nil
 	}
-	c.beforeAllocating(resultFactor * size)
+	c.notice(resultFactor * size)
 	if resultFactor*size+margin > c.headroom().Critical && c.holdsTooMuch(size) {
 		return nearLimitError("in_flight_bytes", c.hard.MaxInFlightBytes, "bytes of requests and results")
 	}
@@ -53,6 +53,7 @@ func (c *Controller) BeginEncoding(size int64, r *Reservation, isResponse bool) 
 		return c.lostResultError()
 	}
 	c.results.encoding.Add(size)
+	c.hard.AwaitCollection(size) // only now, because results that wait here must count, or they would pile up
 	return nil
 }
 
