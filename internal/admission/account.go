@@ -234,7 +234,13 @@ func (a *account) onTimeout() {
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	a.adoptNodeEstimate()
-	if a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout() {
+	overdue := a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout()
+	switch {
+	case overdue && a.mayExhaustMemory():
+		// The results may only be late because the process is overloaded, so the waiting calls start gradually.
+		a.forecast.size /= roundDecay
+		a.since = time.Now()
+	case overdue:
 		if a.forecast.source != ownResults && !a.forecast.hasResult {
 			// The predicted results did not come. Lower the node's estimate, or other clients would wait in vain too.
 			e, _ := c.results.sizes.get(a.key.function)

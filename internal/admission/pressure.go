@@ -146,6 +146,14 @@ func (a *account) hasHeadroom() bool {
 	return !c.lacksHeadroom(needed) || c.results.bytes < c.hard.MaxInFlightBytes/nodeResultDivisor || a.fitsShareOfMargin()
 }
 
+// mayExhaustMemory reports whether the predicted results would not fit if all waiting calls started. It assumes that the other
+// waiting accounts are like this one.
+func (a *account) mayExhaustMemory() bool {
+	c := a.controller
+	calls := int64(a.waiting.Len()) * int64(c.results.waiting.Len())
+	return calls > 0 && a.forecast.size >= minLargeItem && c.lacksHeadroom(resultFactor*(c.results.computing+calls*a.forecast.size))
+}
+
 // fitsShareOfMargin reports whether the account, with another result, would stay within an equal share of the memory between
 // the two levels of headroom. That margin keeps a light account from waiting for a batch, a slow reader or its ancestors.
 func (a *account) fitsShareOfMargin() bool {

@@ -149,3 +149,20 @@ func TestCallersOfOneFunctionLeaveBudgetForOtherGraphs(t *testing.T) {
 		}
 	})
 }
+
+func TestFirstCallsStartGraduallyUnderAHardLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := newLimitedController()
+		payer := admission.Payer{Quota: c.NewQuota()}
+		var last *admission.Reservation
+		for range 1000 {
+			last, _ = c.ReserveResult(payer, "f")
+			t.Cleanup(last.Release)
+		}
+		start := time.Now()
+		<-last.Granted()
+		if waited := time.Since(start); waited < 200*time.Millisecond || waited > time.Second {
+			t.Errorf("the last call waited %v of fake time, want several timeouts of the guess", waited)
+		}
+	})
+}
