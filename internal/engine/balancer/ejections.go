@@ -23,6 +23,9 @@ const (
 	// readmission takes minutes.
 	minBadCalls = 10
 
+	// An ejection is logged after badCallsToLog of them. Under full load, a healthy node is often ejected for a moment.
+	badCallsToLog = 4
+
 	// unconfirmedEjection is how long an ejection is reported without a further call. Callers may have stopped.
 	unconfirmedEjection = 5 * time.Minute
 
@@ -72,15 +75,17 @@ func (s *streak) update(continues bool) {
 func (p *Picker) noteEjected(target *route.Target, function string, end route.Ending) {
 	fails := end.Verdict != verdict.Succeeded && end.Verdict != verdict.Interrupted
 	slow := end.Verdict == verdict.Interrupted || end.Duration > maxNetworkDelay
-	began := p.ejections.add(target, fails, slow)
-	if name := p.nameOf(target.Node); began && p.node.LogThrottle.Allow("ejected "+name) {
+	if badCalls := p.ejections.add(target, fails, slow); badCalls != badCallsToLog {
+		return
+	}
+	if name := p.nameOf(target.Node); p.node.LogThrottle.Allow("ejected " + name) {
 		p.node.Log.Warn("provider ejected: its calls fail or are slow where those of other replicas are not (logged at most once an hour)",
 			"peer_name", name, "function", function)
 	}
 }
 
-// add reports whether the call begins an episode.
-func (es *ejections) add(target *route.Target, fails, slow bool) (began bool) {
+// add returns the number of bad calls in a row that the node has had while ejected.
+func (es *ejections) add(target *route.Target, fails, slow bool) streak {
 	es.mu.Lock()
 	defer es.mu.Unlock()
 	now := time.Now()
@@ -102,7 +107,7 @@ func (es *ejections) add(target *route.Target, fails, slow bool) (began bool) {
 		e.lasting = true
 		e.fails = e.failed >= e.slow
 	}
-	return !known
+	return max(e.failed, e.slow)
 }
 
 // Ejections returns the ejections of live nodes, sorted by name, and forgets those that have ended.
