@@ -9,10 +9,10 @@ import (
 	"net"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/sockerr" //nolint:depguard // classifies errors as a node does
 )
 
 // target is the node to call, how long to wait, and how to print the answer.
@@ -241,7 +241,7 @@ func mayStart(err error) bool {
 	}
 	_, unknown := errors.AsType[*net.DNSError](err)
 	_, wrong := errors.AsType[*net.AddrError](err)
-	return !unknown && !wrong && !errors.Is(err, syscall.EINVAL)
+	return !unknown && !wrong && !sockerr.IsInvalidAddress(err)
 }
 
 // unreachable reports whether a call failed because no connection could be

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -24,14 +23,12 @@ func wantErrorText(t *testing.T, err error, text string) {
 }
 
 func TestConnectErrorText(t *testing.T) {
-	if runtime.GOOS != "windows" { // which words the error differently
-		_, err := nodetest.Connect(t, testkit.Nowhere).Call(t.Context(), "echo", 1)
-		if got, want := nodetest.AsError(t, err).Message, "cannot connect to "+testkit.Nowhere+": connection refused"; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+	_, err := nodetest.Connect(t, testkit.Nowhere).Call(t.Context(), "echo", 1)
+	if got, want := nodetest.AsError(t, err).Message, "cannot connect to "+testkit.Nowhere+": connection refused"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
-	_, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("wrong")).Call(t.Context(), "echo", 1)
+	_, err = nodetest.Connect(t, s.URL(), mpreg.WithToken("wrong")).Call(t.Context(), "echo", 1)
 	wantErrorText(t, err, "unauthenticated: cannot connect to "+s.URL()+": authentication failed: HTTP 401")
 	_, err = nodetest.Connect(t, s.URL()).Call(t.Context(), "echo", 1)
 	wantErrorText(t, err, "no token was presented; in Go, pass one with mpreg.WithToken")
@@ -57,9 +54,6 @@ func TestJoinErrorNamesSetting(t *testing.T) {
 }
 
 func TestPortInUseText(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows has a different error number")
-	}
 	taken, _ := testkit.Listen(t)
 	defer taken.Close()
 	addr, _ := taken.Addr().(*net.TCPAddr)
