@@ -15,6 +15,7 @@ import (
 // A test binary that also serves as a child process must take that role before it calls Main, which would remove the
 // variables that the parent has set.
 func Main(m *testing.M, options ...goleak.Option) {
+	RunChild()
 	IsolateEnvironment()
 	goleak.VerifyTestMain(m, options...)
 }

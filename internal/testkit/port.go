@@ -20,33 +20,38 @@ func Listen(t testing.TB) (l net.Listener, url string) {
 	return l, "ws://" + l.Addr().String()
 }
 
+// FreePort chooses among portCount ports. The next portCount ports serve as their reservations.
+const (
+	firstPort = 10_000
+	portCount = 10_000
+)
+
 // FreePort returns a port of the loopback interface for a program that binds it later. The system
 // does not hand out such low ports by itself, so no connection of another test takes it meanwhile.
-// Nor does FreePort in another process, because the test holds the UDP port of that number.
+// Nor does FreePort in another process, because the test holds a second port that stands for the first.
 func FreePort(t testing.TB) string {
 	t.Helper()
-	const first, count = 10_000, 20_000
-	for range count {
-		port := strconv.FormatInt(first+(int64(os.Getpid())*101+portsTried.Add(1))%count, 10)
-		if reserve(t, "127.0.0.1:"+port) {
-			AwaitClosed(t, port)
-			return port
+	for range portCount {
+		port := firstPort + (os.Getpid()*101+int(portsTried.Add(1)))%portCount
+		if reserve(t, port) {
+			AwaitClosed(t, strconv.Itoa(port))
+			return strconv.Itoa(port)
 		}
 	}
 	t.Fatal("no free port")
 	return ""
 }
 
-// reserve reports whether a TCP address is free and not reserved, and then reserves it until the test ends.
-func reserve(t testing.TB, address string) bool {
+// reserve reports whether a TCP port is free and not reserved, and then reserves it until the test ends.
+func reserve(t testing.TB, port int) bool {
 	t.Helper()
 	var lc net.ListenConfig
-	reservation, err := lc.ListenPacket(t.Context(), "udp", address)
+	reservation, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:"+strconv.Itoa(port+portCount))
 	if err != nil {
 		return false
 	}
 	t.Cleanup(func() { _ = reservation.Close() })
-	l, err := lc.Listen(t.Context(), "tcp", address)
+	l, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:"+strconv.Itoa(port))
 	if err != nil {
 		return false
 	}

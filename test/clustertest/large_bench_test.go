@@ -4,7 +4,6 @@ package clustertest_test
 
 import (
 	"fmt"
-	"log/slog"
 	"runtime"
 	"runtime/metrics"
 	"slices"
@@ -104,11 +103,6 @@ func mapOver(n int) func(*mpreg.Request) (*mpreg.Command, int) {
 	return func(r *mpreg.Request) (*mpreg.Command, int) {
 		return r.Add("total", r.Add("increment", r.Add("numbers", n).Each())), 2 * n
 	}
-}
-
-func quietNodes() mpregtest.Option {
-	quiet := []mpreg.ServerOption{mpreg.WithLogger(slog.New(slog.DiscardHandler))}
-	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return quiet })
 }
 
 func mapReduce(parts, size int) func(*mpreg.Request) (*mpreg.Command, int) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -85,4 +86,9 @@ func TestNodeRecovers(t *testing.T) {
 			})
 		}
 	}
+}
+
+func quietNodes() mpregtest.Option {
+	quiet := []mpreg.ServerOption{mpreg.WithLogger(slog.New(slog.DiscardHandler))}
+	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return quiet })
 }

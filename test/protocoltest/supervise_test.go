@@ -22,10 +22,10 @@ type supervisingNode struct {
 	t *testing.T
 }
 
-func supervise(t *testing.T, s *mpreg.Server, script string, locs ...string) {
+func supervise(t *testing.T, s *mpreg.Server, lastStep string, locs ...string) {
 	t.Helper()
 	testkit.Must(t, s.Supervise(1, func() *exec.Cmd {
-		return exec.CommandContext(t.Context(), "/bin/sh", "-c", `echo "key: $MPREG_URL $MPREG_TOKEN $MPREG_CLUSTER_ID"; `+script)
+		return testkit.Child(t.Context(), "echo key: $MPREG_URL $MPREG_TOKEN $MPREG_CLUSTER_ID", lastStep)
 	}, locs...))
 }
 
@@ -54,7 +54,7 @@ func TestSupervised(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
 	s := nodetest.Serve(t, mpreg.Config{ClusterID: "c"}, mpreg.WithLogger(log.Logger()), mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "ann", Node: true}, "secret")))
 	testkit.Must(t, s.Register("whose", func(name string) string { return name }))
-	supervise(t, s, "head -c 1", "gpu") // ends with its input
+	supervise(t, s, "wait", "gpu") // ends with its input
 	url, token, cluster := log.key()
 	if cluster != "c" {
 		t.Errorf("the cluster is %q", cluster)
@@ -106,7 +106,7 @@ func TestSupervised(t *testing.T) {
 func TestSupervisedAgain(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
 	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
-	supervise(t, s, "exit 1") // begins when the node serves
+	supervise(t, s, "fail") // begins when the node serves
 	stop := nodetest.Run(t, s)
 	_, first, _ := log.key()
 	url, second, _ := log.key()
@@ -141,7 +141,7 @@ func TestReadinessWaitsForSupervised(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
 	s := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	for range 2 {
-		supervise(t, s, "head -c 1")
+		supervise(t, s, "wait")
 	}
 	nodetest.Run(t, s) // waits for Server.Ready
 	var keys [][]string
@@ -176,6 +176,6 @@ func TestReadinessWaitsForSupervised(t *testing.T) {
 		testkit.Must(t, w.Close())
 	}
 	testkit.Eventually(t, "the workers are gone", func() bool { return s.Status().Links == 0 })
-	supervise(t, s, "head -c 1")
+	supervise(t, s, "wait")
 	expect("after losing the workers and adding another", true)
 }

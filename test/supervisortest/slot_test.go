@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -28,20 +28,19 @@ type puppets struct {
 	server  *mpreg.Server
 	stop    func() error
 	started chan string // the PID, URL and token of each process
+	exitDir string      // a process exits when this directory has a file named after its PID
 }
 
 // A puppet is a process and its connection.
 type puppet struct {
 	testkit.Worker
-	pid int
+	pid     int
+	exitDir string
 }
 
 func newPuppets(t *testing.T, cfg mpreg.Config) *puppets {
 	t.Helper()
-	if runtime.GOOS == "windows" {
-		t.Skip("the processes are shell scripts")
-	}
-	p := &puppets{t: t, log: &testkit.Journal{All: true}, started: make(chan string, 100)}
+	p := &puppets{t: t, log: &testkit.Journal{All: true}, started: make(chan string, 100), exitDir: t.TempDir()}
 	p.server = nodetest.NewServer(t, cfg, mpreg.WithLogger(p.log.Logger()))
 	p.stop = nodetest.Run(t, p.server)
 	return p
@@ -53,12 +52,11 @@ func (p *puppets) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// supervise adds n processes, which exit with status 0 on SIGTERM and when their input ends.
+// supervise adds n processes, which exit with status 0 when their input ends.
 func (p *puppets) supervise(n int) {
 	p.t.Helper()
 	testkit.Must(p.t, p.server.Supervise(n, func() *exec.Cmd {
-		cmd := exec.CommandContext(context.Background(), "/bin/sh", "-c",
-			`trap 'exit 0' TERM; exec 3<&0; (echo "$$ $MPREG_URL $MPREG_TOKEN"; exec cat <&3) & wait`)
+		cmd := testkit.Child(context.Background(), "watch "+p.exitDir, "echo $$ $MPREG_URL $MPREG_TOKEN", "wait")
 		cmd.Stdout = p
 		return cmd
 	}))
@@ -73,7 +71,7 @@ func (p *puppets) next(offers string) puppet {
 	if offers != "" {
 		w.Register(offers)
 	}
-	return puppet{w, pid}
+	return puppet{w, pid, p.exitDir}
 }
 
 func (p *puppets) replace(ctx context.Context) <-chan error {
@@ -121,19 +119,34 @@ func (p *puppets) awaitExit(w puppet, message, reason string) {
 	})
 }
 
-func (w puppet) signal(s syscall.Signal) error {
-	process, err := os.FindProcess(w.pid)
-	if err != nil {
-		return err
-	}
-	return process.Signal(s)
-}
-
-// end closes the connection and signals the process.
-func (w puppet) end(s syscall.Signal) {
+// disconnect closes the connection, and leaves the process running.
+func (w puppet) disconnect() {
 	w.T.Helper()
 	testkit.Must(w.T, w.Close())
-	testkit.Must(w.T, w.signal(s))
+}
+
+// exit closes the connection, and makes the process exit with status 0.
+func (w puppet) exit() {
+	w.T.Helper()
+	w.disconnect()
+	testkit.Must(w.T, os.WriteFile(filepath.Join(w.exitDir, strconv.Itoa(w.pid)), nil, 0o600))
+}
+
+// kill closes the connection, and kills the process.
+func (w puppet) kill() {
+	w.T.Helper()
+	w.disconnect()
+	process, err := os.FindProcess(w.pid)
+	testkit.Must(w.T, err)
+	testkit.Must(w.T, process.Kill())
+}
+
+// killedReason returns how the exit reason of a killed process begins.
+func killedReason() string {
+	if runtime.GOOS == "windows" {
+		return "exit status 1"
+	}
+	return "signal: killed ("
 }
 
 const offerF = `{"fun":"f"}`
@@ -145,28 +158,28 @@ func TestBackoff(t *testing.T) {
 	p.supervise(1)
 
 	idle := p.next(offerF)
-	idle.end(syscall.SIGTERM)
+	idle.exit()
 	p.log.Await(t, "pause=100ms")
 
 	losing := p.next(offerF)
 	lost := p.call(t.Context(), "f")
 	losing.NextCall()
-	losing.end(syscall.SIGTERM)
+	losing.exit()
 	testkit.Within(t, "the lost call", lost)
 	p.log.Await(t, "pause=200ms")
 	p.awaitExit(losing, backoff, "exit status 0")
 
 	useful := p.next(offerF)
 	p.expectServing(useful, "f")
-	useful.end(syscall.SIGTERM)
+	useful.exit()
 	p.awaitExit(useful, "INFO worker process exited; restarting", "exit status 0")
 
 	for range 2 { // crashes after useful work do not add up
 		killed := p.next(offerF)
 		p.expectServing(killed, "f")
-		killed.end(syscall.SIGKILL)
+		killed.kill()
 		p.log.Await(t, "pause=100ms")
-		p.awaitExit(killed, backoff, "signal: killed (")
+		p.awaitExit(killed, backoff, killedReason())
 	}
 }
 
@@ -202,14 +215,13 @@ func TestReplaceAwaitsFunctionsAndStreams(t *testing.T) {
 	for range 2 {
 		p.expectServing(next, "f")
 	}
-	testkit.Must(t, old.signal(0))
 	old.SendItem(stream, "1")
 	old.EndStream(stream, 1)
 	if got := testkit.Within(t, "the stream", items); got.Value != 1 || got.Err != nil {
 		t.Errorf("got %+v, want 1", got)
 	}
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
-	next.end(0)
+	next.disconnect()
 }
 
 // awaitCompleteReplacement replaces a process of another node by one that has all its functions. When it returns,
@@ -233,8 +245,8 @@ func TestReplaceFails(t *testing.T) {
 
 	replaced := p.replace(t.Context())
 	crashing := p.next(offerF)
-	crashing.end(syscall.SIGKILL)
-	p.expectFailure(replaced, "replaced 0 of 1", fmt.Sprintf("(PID %d) failed to start: signal: killed", crashing.pid))
+	crashing.kill()
+	p.expectFailure(replaced, "replaced 0 of 1", fmt.Sprintf("(PID %d) failed to start: %s", crashing.pid, killedReason()))
 	p.expectServing(old, "f")
 
 	ctx, cancel := context.WithCancel(t.Context())
@@ -248,8 +260,8 @@ func TestReplaceFails(t *testing.T) {
 	p.expectServing(old, "f")
 
 	replaced = p.replace(t.Context())
-	p.next("").end(0)
-	old.end(0)
+	p.next("").disconnect()
+	old.disconnect()
 	testkit.Must(t, p.stop())
 	p.expectFailure(replaced, "node is draining")
 	p.expectFailure(p.replace(t.Context()), "node is draining")
@@ -267,8 +279,8 @@ func TestCrashAfterTakingOver(t *testing.T) {
 	replaced := p.replace(t.Context())
 	faulty := p.next(offerF)
 	defer p.next("").Close() // the replacement has moved on
-	faulty.end(syscall.SIGKILL)
-	p.expectFailure(replaced, "replaced 1 of 2", fmt.Sprintf("(PID %d) crashed after it had taken over: signal: killed", faulty.pid))
+	faulty.kill()
+	p.expectFailure(replaced, "replaced 1 of 2", fmt.Sprintf("(PID %d) crashed after it had taken over: %s", faulty.pid, killedReason()))
 }
 
 // TestCrashDuringReplacement: the new process takes the place of the old one, and no third is started.
@@ -279,15 +291,15 @@ func TestCrashDuringReplacement(t *testing.T) {
 	old := p.next(offerF)
 	replaced := p.replace(t.Context())
 	next := p.next("")
-	old.end(syscall.SIGKILL)
-	p.awaitExit(old, "WARN worker process exited while its replacement was starting", "signal: killed")
+	old.kill()
+	p.awaitExit(old, "WARN worker process exited while its replacement was starting", killedReason())
 	next.Register(offerF)
 	testkit.Must(t, testkit.Within(t, "the replacement", replaced))
 	p.expectServing(next, "f")
 	if len(p.started) > 0 {
 		t.Error("another process was started")
 	}
-	next.end(0)
+	next.disconnect()
 }
 
 // TestReplaceSeveralCommands: one that cannot start is tried at once despite its backoff, and does not hold up the other.
@@ -304,7 +316,7 @@ func TestReplaceSeveralCommands(t *testing.T) {
 	old.awaitClose()
 	p.expectFailure(replaced, "replaced 1 of 2", "command function returned nil")
 	p.expectServing(next, "f")
-	next.end(0)
+	next.disconnect()
 }
 
 // awaitClose waits until the node closes the connection.
@@ -381,7 +393,7 @@ func TestConcurrentReplacements(t *testing.T) {
 	t.Parallel()
 	p := newPuppets(t, mpreg.Config{})
 	p.supervise(1)
-	p.next(offerF).end(0)
+	p.next(offerF).disconnect()
 	first := p.replace(t.Context())
 	between := p.next("")
 	second := p.replace(t.Context())
@@ -390,11 +402,11 @@ func TestConcurrentReplacements(t *testing.T) {
 	p.expectFailure(p.replace(ctx), "waiting for another replacement")
 	between.Register(offerF)
 	testkit.Must(t, testkit.Within(t, "the first replacement", first))
-	between.end(0)
+	between.disconnect()
 	last := p.next(offerF)
 	testkit.Must(t, testkit.Within(t, "the second replacement", second))
 	p.expectServing(last, "f")
-	last.end(0)
+	last.disconnect()
 }
 
 func TestStuckWorkerIsReplaced(t *testing.T) {
@@ -415,5 +427,5 @@ func TestStuckWorkerIsReplaced(t *testing.T) {
 	next := p.next(limited)
 	p.expectServing(next, "f")
 	p.awaitExit(old, "INFO worker process exited after it was replaced", "exit status 0")
-	next.end(0)
+	next.disconnect()
 }

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -44,16 +43,16 @@ func TestStatus(t *testing.T) {
 	killed.Register(offerF)
 	w := p.awaitStatus("running", killed.pid)
 	expectHistory(t, w, 0, 0, "")
-	if w.Command != "sh" || w.Started.IsZero() || (w.MemoryBytes > 0) != (runtime.GOOS == "linux") {
-		t.Errorf("got %+v, want the command sh, its start and its memory", w)
+	if !strings.HasPrefix(w.Command, "supervisortest") || w.Started.IsZero() || (w.MemoryBytes > 0) != (runtime.GOOS == "linux") {
+		t.Errorf("got %+v, want the test binary, its start and its memory", w)
 	}
 
-	killed.end(syscall.SIGKILL)
+	killed.kill()
 	recycled := p.next(offerF)
-	expectHistory(t, p.awaitStatus("running", recycled.pid), 1, 1, "signal: killed (")
+	expectHistory(t, p.awaitStatus("running", recycled.pid), 1, 1, killedReason())
 
 	p.expectServing(recycled, "f")
-	recycled.end(syscall.SIGTERM)
+	recycled.exit()
 	old := p.next(offerF)
 	expectHistory(t, p.awaitStatus("running", old.pid), 2, 1, "exit status 0")
 
@@ -64,12 +63,12 @@ func TestStatus(t *testing.T) {
 
 	replaced = p.replace(t.Context())
 	last := p.next("")
-	next.end(syscall.SIGKILL)
-	expectHistory(t, p.awaitStatus("starting", last.pid), 2, 2, "signal: killed (")
+	next.kill()
+	expectHistory(t, p.awaitStatus("starting", last.pid), 2, 2, killedReason())
 
 	testkit.Must(t, p.stop())
 	p.expectFailure(replaced, "draining")
-	expectHistory(t, p.awaitStatus("stopped", 0), 2, 2, "signal: killed (")
+	expectHistory(t, p.awaitStatus("stopped", 0), 2, 2, killedReason())
 }
 
 // TestLingeringWorkerIsReplaced stops a worker during a call that keeps it alive.
