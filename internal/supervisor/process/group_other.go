@@ -8,8 +8,6 @@ import (
 	"syscall"
 )
 
-func isolate(*exec.Cmd) {}
-
 func kill(cmd *exec.Cmd) { _ = cmd.Process.Kill() }
 
 func signalOf(*os.ProcessState) (own, shell syscall.Signal) { return 0, 0 }

@@ -45,6 +45,7 @@ func TestMain(m *testing.M) {
 				_, _ = io.Copy(io.Discard, os.Stdin)
 			}
 		},
+		"printing": func() { fmt.Fprintf(os.Stdout, "a\r\n\nbc\n%20000d\377", 7) },
 		"spinning": func() {
 			for {
 				runtime.Gosched()
@@ -117,7 +118,7 @@ func TestFailure(t *testing.T) {
 
 func TestNoProcess(t *testing.T) {
 	for want, cmd := range map[string]*exec.Cmd{
-		"no such file":                      {Path: "/no/such/program"},
+		"/no/such/program":                  {Path: "/no/such/program"},
 		"the command's Stdin must be unset": {Path: os.Args[0], Stdin: strings.NewReader("")},
 	} {
 		if _, err := process.Start(cmd, testkit.Quiet); !strings.Contains(fmt.Sprint(err), want) {
@@ -203,8 +204,7 @@ func TestCPUTime(t *testing.T) {
 // TestLines checks that each line of a process becomes one record, and that long lines are split.
 func TestLines(t *testing.T) {
 	log := &testkit.Journal{All: true}
-	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", `printf 'a\r\n\nbc\n%20000d\377' 7`)
-	testkit.Must(t, start(t, cmd, log.Logger()).Wait())
+	testkit.Must(t, start(t, command("printing"), log.Logger()).Wait())
 	var got []string
 	for _, line := range log.Take() {
 		if text, ok := strings.CutPrefix(line, "INFO "); ok && !strings.HasPrefix(text, "worker process") {
