@@ -67,7 +67,8 @@ func (c *certCommand) Run(std stdio) error {
 	case c.Client:
 		return usageError{errors.New("--client requires a caller name, as in: mpreg cert --client billing")}
 	default:
-		c.Names = ownNames()
+		hostname, _ := os.Hostname() // without it, localhost and the addresses are left
+		c.Names = ownNames(hostname)
 	}
 	if !filepath.IsLocal(name) || strings.ContainsAny(name, `/\`) || strings.ContainsFunc(name, unicode.IsControl) {
 		return usageError{fmt.Errorf("invalid host or caller name %q", name)}
@@ -121,9 +122,9 @@ func (c *certCommand) template() *x509.Certificate {
 }
 
 // ownNames returns the names and addresses by which nodes on this machine can be reached.
-func ownNames() []string {
+func ownNames(hostname string) []string {
 	names := []string{"localhost"}
-	if host, err := os.Hostname(); err == nil && host != "" {
+	if host, ok := asciiHost(hostname); ok && host != "" {
 		names = append([]string{host}, names...)
 	}
 	addresses, _ := net.InterfaceAddrs() // without them the names are left
@@ -208,30 +209,18 @@ func issue(template *x509.Certificate, ca *tls.Certificate, certFile, keyFile st
 		return nil, err
 	}
 	// A node that looks between the two writes sees a pair that does not fit, and waits.
-	if err := replace(keyFile, "PRIVATE KEY", private, 0o600); err != nil {
+	if err := writePEM(keyFile, "PRIVATE KEY", private, privateFile); err != nil {
 		return nil, err
 	}
-	if err := replace(certFile, "CERTIFICATE", der, 0o644); err != nil {
+	if err := writePEM(certFile, "CERTIFICATE", der, publicFile); err != nil {
 		return nil, err
 	}
 	leaf, err := x509.ParseCertificate(der)
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
-// replace writes a file in PEM form as a whole, so that no program reads a part of it.
-func replace(name, kind string, der []byte, mode fs.FileMode) error {
-	file, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*")
-	if err != nil {
-		return err
-	}
-	err = errors.Join(pem.Encode(file, &pem.Block{Type: kind, Bytes: der}), file.Chmod(mode), file.Close())
-	if err == nil {
-		err = os.Rename(file.Name(), name)
-	}
-	if err != nil {
-		_ = os.Remove(file.Name())
-	}
-	return err
+func writePEM(name, kind string, der []byte, mode fs.FileMode) error {
+	return replaceFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 }
 
 // setVariables prints lines for a file .env: names and values in turn.

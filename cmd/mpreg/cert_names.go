@@ -8,6 +8,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/net/idna"
 )
 
 // hostName matches a DNS name or a wildcard for its first label. It allows underscores, which container
@@ -26,13 +30,24 @@ func splitHosts(args []string) ([]string, error) {
 	for _, arg := range args {
 		for host := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(arg), ","), ",") {
 			host = strings.TrimSpace(host)
-			if !isHost(host) {
+			ascii, ok := asciiHost(host)
+			if !ok || !isHost(ascii) {
 				return nil, fmt.Errorf("invalid host or caller name %q: %s", host, hostHint(host))
 			}
-			hosts = append(hosts, host)
+			hosts = append(hosts, ascii)
 		}
 	}
 	return hosts, nil
+}
+
+// asciiHost returns a host's name as DNS and certificates have it, such as xn--bro-hoa for büro. It reports false if the
+// name has no such form.
+func asciiHost(host string) (ascii string, ok bool) {
+	if !strings.ContainsFunc(host, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return host, true
+	}
+	ascii, err := idna.New(idna.MapForLookup(), idna.StrictDomainName(false)).ToASCII(host)
+	return ascii, err == nil && utf8.ValidString(host) && isHost(ascii)
 }
 
 func isHost(s string) bool {
@@ -50,7 +65,7 @@ func hostHint(s string) string {
 	if host, _, err := net.SplitHostPort(s); err == nil && isHost(host) {
 		return "a certificate is valid for all ports; use " + host
 	}
-	return "expected an IP address or an ASCII host name, such as 10.0.0.5, db1.example.com or *.example.com"
+	return "expected an IP address or a host name, such as 10.0.0.5, db1.example.com or *.example.com"
 }
 
 // dialableHost returns the first of hosts that is not a wildcard, or "".

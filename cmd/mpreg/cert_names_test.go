@@ -35,7 +35,7 @@ func TestCertNames(t *testing.T) {
 }
 
 func TestCertRejectsNames(t *testing.T) {
-	const general = "expected an IP address or an ASCII host name"
+	const general = "expected an IP address or a host name"
 	for name, says := range map[string]string{
 		"db1:6747":              "all ports; use db1\n",
 		"a,10.0.0.5:6747":       "all ports; use 10.0.0.5\n",
@@ -53,7 +53,7 @@ func TestCertRejectsNames(t *testing.T) {
 		"10.0.0.0/24":           general,
 		"fe80::1%eth0":          general,
 		"root@db1":              general,
-		"bücher.example":        general,
+		"bü cher.example":       general,
 		strings.Repeat("a", 64): general,
 	} {
 		dir := t.TempDir()
@@ -96,5 +96,24 @@ func TestCertPrintsNoWildcardURL(t *testing.T) {
 	}
 	if got := made(t, "cert", "--dir", t.TempDir(), "*.example.com", "db1"); !strings.Contains(got, "MPREG_URL=wss://db1:6747") {
 		t.Errorf("a wildcard and a host: %s", got)
+	}
+}
+
+func TestCertForHostThatIsNotASCII(t *testing.T) {
+	for hostname, want := range map[string]string{
+		"Büro":           "xn--bro-hoa",
+		"bücher.example": "xn--bcher-kva.example",
+		"Zoë’s laptop":   "localhost",
+		"\xff":           "localhost",
+		"":               "localhost",
+		"DB1":            "DB1",
+	} {
+		if got := ownNames(hostname)[0]; got != want {
+			t.Errorf("the first name of host %q is %q, want %q", hostname, got, want)
+		}
+	}
+	got, err := splitHosts([]string{"*.bücher.example"})
+	if err != nil || got[0] != "*.xn--bcher-kva.example" {
+		t.Errorf("got %q, %v, want the wildcard in its ASCII form", got, err)
 	}
 }

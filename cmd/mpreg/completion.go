@@ -28,7 +28,7 @@ type completionCommand struct {
 func (*completionCommand) Help() string {
 	return `The script completes commands, flags and flag values, and queries the cluster for function and node names. Add the line for your shell to its startup file:
 
-  source <(mpreg completion bash)    # ~/.bashrc
+  eval "$(mpreg completion bash)"    # ~/.bashrc
   source <(mpreg completion zsh)     # ~/.zshrc, after compinit
   mpreg completion fish | source     # ~/.config/fish/config.fish`
 }

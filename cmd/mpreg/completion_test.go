@@ -68,7 +68,7 @@ func TestCompletionScripts(t *testing.T) {
 	binary := build(t)
 	t.Setenv("PATH", filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	for shell, test := range map[string]struct{ line, want string }{
-		"bash": {`source <(mpreg completion bash); COMP_WORDS=(mpreg peers --output j); COMP_CWORD=3; _mpreg; echo "${COMPREPLY[@]}"
+		"bash": {`eval "$(mpreg completion bash)"; COMP_WORDS=(mpreg peers --output j); COMP_CWORD=3; _mpreg; echo "${COMPREPLY[@]}"
 			COMP_WORDS=(mpreg pee ''); COMP_CWORD=1; _mpreg; echo "${COMPREPLY[@]}"`, "json\npeers\n"},
 		"zsh": {`compdef() { : }; compadd() { shift 4; echo "$@" }; _files() { echo files }; source <(mpreg completion zsh)
 			words=(mpreg peers --output j); CURRENT=4; _mpreg; words=(mpreg pee); CURRENT=2; _mpreg; words=(mpreg run ''); CURRENT=3; _mpreg`, "json\npeers\nfiles\n"},

@@ -140,7 +140,7 @@ func TestDoctorAsksBelowPath(t *testing.T) {
 
 func TestDoctorNotReady(t *testing.T) {
 	t.Parallel()
-	url, stop := serve(t, "--port", "0", "--", "cat")
+	url, stop := serve(t, append([]string{"--port", "0", "--"}, testkit.ChildArgs("wait")...)...)
 	defer stop()
 	got := execute(t.Context(), "", "doctor", "--url", url)
 	if want := regexp.MustCompile(`warn +ready +not ready: supervised workers have not registered`); got.status != exitOK || !want.MatchString(got.out) {

@@ -27,6 +27,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	testkit.RunChild()
 	testkit.OverlapWaits()
 	var err error
 	binaryDir, err = os.MkdirTemp("", "mpreg-test-")

@@ -147,6 +147,9 @@ func TestEscapesOnlyOnTerminal(t *testing.T) {
 	if w := screen.Safe(file); w != file {
 		t.Errorf("a file is written to by a %T", w)
 	}
+	if runtime.GOOS != "linux" {
+		t.Skip("only on Linux is /dev/ptmx itself a terminal")
+	}
 	device, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		t.Skip("there is no terminal: ", err)

@@ -9,6 +9,10 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,7 +47,10 @@ func (f *workerFlags) command() ([]string, error) {
 
 // findProgram rejects a program that cannot be started, which the node would retry forever.
 func findProgram(name string) error {
-	_, err := exec.LookPath(name)
+	path, err := exec.LookPath(name)
+	if runtime.GOOS == "windows" && isScript(path) { // there, LookPath accepts any file that has an extension
+		return fmt.Errorf("cannot run worker program %q: it is a script; name its interpreter first, as in: -- python worker.py", name)
+	}
 	if err == nil {
 		return nil
 	}
@@ -52,6 +59,11 @@ func findProgram(name string) error {
 		advice = "make it executable, or name its interpreter first"
 	}
 	return fmt.Errorf("cannot run worker program %q: %w; %s", name, errors.Unwrap(err), advice)
+}
+
+// isScript reports whether a file is the source of a Python or JavaScript program.
+func isScript(path string) bool {
+	return slices.Contains([]string{".py", ".js", ".mjs", ".cjs", ".ts"}, strings.ToLower(filepath.Ext(path)))
 }
 
 // supervise makes server run the worker processes, if there is a command.

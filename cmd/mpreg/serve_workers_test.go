@@ -17,9 +17,8 @@ import (
 // process writes its credentials to a file, so that the test can register in its place.
 func TestServeWorkers(t *testing.T) {
 	dir := t.TempDir()
-	script := `echo "$MPREG_URL $MPREG_TOKEN" > "$0/new$$"; mv "$0/new$$" "$0/key$$"; printf '<%s>' "$@"; echo; cat; echo leaving`
-	nodeURL, stop := serve(t, "--port", "0", "--workers", "2", "--worker-locs", "gpu, zone=a", "--",
-		"/bin/sh", "-c", script, dir, "--help", "-1", "a,b", "", "--", "'c'")
+	child := testkit.ChildArgs("save "+dir, "wait", "echo leaving", "args", "--help", "-1", "a,b", "", "--", "'c'")
+	nodeURL, stop := serve(t, append([]string{"--port", "0", "--workers", "2", "--worker-locs", "gpu, zone=a", "--"}, child...)...)
 	var keys []string
 	testkit.Eventually(t, "two processes run", func() bool {
 		keys, _ = filepath.Glob(filepath.Join(dir, "key*"))
@@ -67,16 +66,19 @@ func TestServeRejectsWorkers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string]string{
-		"-- no-such-program":              `cannot run worker program "no-such-program": executable file not found in`,
-		"-- " + script:                    "make it executable, or name its interpreter first",
-		"--pprof true":                    "unexpected argument true; to run a worker, put its command after --",
-		"--no-such-flag -- /bin/sh":       "unknown flag --no-such-flag",
-		"--workers 0 -- /bin/sh":          "invalid --workers 0: expected at least 1",
-		"--workers 2":                     "need a command after --",
-		"--worker-locs a --":              "need a command after --",
-		"--worker-locs a,,b -- /bin/true": "mpreg: --worker-locs: ",
+		"-- no-such-program":            `cannot run worker program "no-such-program": executable file not found in`,
+		"-- SCRIPT":                     "name its interpreter first",
+		"--pprof true":                  "unexpected argument true; to run a worker, put its command after --",
+		"--no-such-flag -- PROGRAM":     "unknown flag --no-such-flag",
+		"--workers 0 -- PROGRAM":        "invalid --workers 0: expected at least 1",
+		"--workers 2":                   "need a command after --",
+		"--worker-locs a --":            "need a command after --",
+		"--worker-locs a,,b -- PROGRAM": "mpreg: --worker-locs: ",
 	} {
-		got := execute(t.Context(), "", strings.Fields("serve --port 0 "+line)...)
+		args := strings.Fields("serve --port 0 " + line)
+		last := len(args) - 1
+		args[last] = strings.NewReplacer("SCRIPT", script, "PROGRAM", testkit.ChildArgs()[0]).Replace(args[last])
+		got := execute(t.Context(), "", args...)
 		if got.status != exitUsage || got.out != "" || !strings.Contains(got.err, want) {
 			t.Errorf("%s: %+v, want status %d and %q", line, got, exitUsage, want)
 		}

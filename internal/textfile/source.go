@@ -102,6 +102,8 @@ func (s *Source[T]) stat() []os.FileInfo {
 	files := make([]os.FileInfo, len(s.names))
 	for i, name := range s.names {
 		if info, err := os.Stat(name); err == nil {
+			// Windows looks up a file's identity by its name at the first comparison, which must precede a replacement.
+			_ = os.SameFile(info, info)
 			files[i] = info
 		}
 	}

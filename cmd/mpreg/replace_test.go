@@ -1,0 +1,28 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func TestReplaceFileThatIsBeingRead(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "node.pem")
+	synctest.Test(t, func(t *testing.T) {
+		testkit.Must(t, replaceFile(name, []byte("old"), publicFile))
+		reader, err := os.Open(name)
+		testkit.Must(t, err)
+		replaced := make(chan error, 1)
+		go func() { replaced <- replaceFile(name, []byte("new"), publicFile) }()
+		synctest.Wait()
+		testkit.Must(t, reader.Close())
+		testkit.Must(t, <-replaced)
+	})
+	got, err := os.ReadFile(name)
+	if string(got) != "new" {
+		t.Errorf("got %q, %v, want the new contents", got, err)
+	}
+}
