@@ -36,6 +36,25 @@ jobs:
         env:
           STAGE: ${{ matrix.stage }}
 
+  # The two commands of the README, on the systems where .ci/run does not work.
+  readme:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: go run ./examples/stdlib
+      - run: go test -short -vet=off ./...
+
   # It may find a bug that is older than the change, so no other job depends on it.
   fuzz:
     runs-on: ubuntu-24.04
