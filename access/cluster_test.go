@@ -15,6 +15,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -55,7 +56,7 @@ func (c *guardedCluster) replace(entries string) {
 	c.t.Helper()
 	write(c.t, c.file+".new", "[jwt]\nissuer = 'login'\naudience = 'shop'\nkeys = 'keys.json'", c.nodeEntry, entries)
 	testkit.Must(c.t, os.Chtimes(c.file+".new", time.Now(), time.Now()))
-	testkit.Must(c.t, os.Rename(c.file+".new", c.file))
+	testkit.Must(c.t, atomicfile.Rename(c.file+".new", c.file))
 }
 
 // reload replaces the file, and waits for the time within which a node notices that.

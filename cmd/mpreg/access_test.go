@@ -14,6 +14,7 @@ func TestAccessCheck(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	_, missing := os.ReadFile(file + "x")
 	for _, row := range []struct {
 		args []string
 		want outcome
@@ -24,7 +25,7 @@ func TestAccessCheck(t *testing.T) {
 		{[]string{"--as", "billing", "--loc", "eu,us", file, "invoice.pay"}, outcome{exitFailed, "", `mpreg: warning: "eu,us" is checked as a single loc; repeat --loc for several
 mpreg: denied: "billing" may call only at eu, but the function is at eu,us: every loc of the selected registration and every resource of its node must be allowed
 `}},
-		{[]string{"--as", "billing", file + "x", "rows"}, outcome{exitUsage, "", "mpreg: access file: open " + file + "x: no such file or directory\n"}},
+		{[]string{"--as", "billing", file + "x", "rows"}, outcome{exitUsage, "", "mpreg: access file: " + missing.Error() + "\n"}},
 	} {
 		if got := execute(t.Context(), "", append([]string{"access", "check"}, row.args...)...); got != row.want {
 			t.Errorf("%q: %+v, want %+v", row.args, got, row.want)

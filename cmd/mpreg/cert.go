@@ -23,6 +23,8 @@ import (
 	"unicode"
 
 	"github.com/mpreg/mpreg"
+
+	"github.com/mpreg/mpreg/internal/atomicfile" //nolint:depguard // the tests of nodes replace files in the same way
 )
 
 type certCommand struct {
@@ -209,10 +211,10 @@ func issue(template *x509.Certificate, ca *tls.Certificate, certFile, keyFile st
 		return nil, err
 	}
 	// A node that looks between the two writes sees a pair that does not fit, and waits.
-	if err := writePEM(keyFile, "PRIVATE KEY", private, privateFile); err != nil {
+	if err := writePEM(keyFile, "PRIVATE KEY", private, atomicfile.Private); err != nil {
 		return nil, err
 	}
-	if err := writePEM(certFile, "CERTIFICATE", der, publicFile); err != nil {
+	if err := writePEM(certFile, "CERTIFICATE", der, atomicfile.Public); err != nil {
 		return nil, err
 	}
 	leaf, err := x509.ParseCertificate(der)
@@ -220,7 +222,7 @@ func issue(template *x509.Certificate, ca *tls.Certificate, certFile, keyFile st
 }
 
 func writePEM(name, kind string, der []byte, mode fs.FileMode) error {
-	return replaceFile(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
+	return atomicfile.Write(name, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 }
 
 // setVariables prints lines for a file .env: names and values in turn.

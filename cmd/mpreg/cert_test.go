@@ -85,10 +85,7 @@ func TestCertRenews(t *testing.T) {
 	if read("ca.pem") != ca || read("db1.example.com.pem") == cert {
 		t.Error("want the same CA, and a new certificate")
 	}
-	info, err := os.Stat(filepath.Join(dir, "db1.example.com-key.pem"))
-	if err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the private key: %v, %v", info.Mode(), err)
-	}
+	testkit.WantPrivate(t, filepath.Join(dir, "db1.example.com-key.pem"))
 	made(t, "cert", "--dir", dir, "--client", "billing")
 	made(t, "cert", "--dir", dir, "--client", "billing")
 	must(t, os.WriteFile(filepath.Join(dir, "foreign.pem"), nil, 0o600))
@@ -125,7 +122,8 @@ func TestNewToken(t *testing.T) {
 	if first.out == second.out || len(strings.TrimSpace(first.out)) < 26 || !strings.HasPrefix(first.err, "sha256:") {
 		t.Errorf("got %+v and %+v", first, second)
 	}
-	file := filepath.Join(t.TempDir(), "token")
+	t.Chdir(t.TempDir())
+	const file = "token"
 	if got, want := made(t, "token", file), "MPREG_TOKEN_FILE="+file+"\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // TestContextPrecedence: which URL and credentials count. The command lines are only parsed.
@@ -47,7 +48,7 @@ func TestContextPrecedence(t *testing.T) {
 				c := line.Selected().Target.Interface().(peersCommand)
 				got = fmt.Sprint(c.URL, " ", c.credentials)
 			}
-			if !strings.Contains(got, row.want) {
+			if !strings.Contains(filepath.ToSlash(got), row.want) {
 				t.Errorf("got  %s\nwant %s", got, row.want)
 			}
 		})
@@ -78,9 +79,7 @@ func TestContexts(t *testing.T) {
 	if got := (&target{URL: defaultURL()}).commandLine("peers"); got != "mpreg peers --url "+defaultURL() {
 		t.Errorf("a hint for the default URL leads to the current context: %s", got)
 	}
-	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("others can read the file: %v, %v", info, err)
-	}
+	testkit.WantPrivate(t, file)
 	expect(t, exitOK, `"current":false`, "context", "use", "--none", "-o", "json")
 	expect(t, exitOK, "[]", "context", "remove", "a", "-o", "json")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestRoundTrips(t *testing.T) {
@@ -44,7 +45,7 @@ func TestPing(t *testing.T) {
 	var trip roundTrip
 	var trips roundTrips
 	if got.status != exitOK || len(lines) != 3 || json.Unmarshal([]byte(lines[1]), &trip) != nil || json.Unmarshal([]byte(lines[2]), &trips) != nil ||
-		trip.Seq != 2 || trip.MS <= 0 || trips.Answered != 2 || trips.Min <= 0 || trips.Min > trips.Avg || trips.Avg > trips.Max {
+		trip.Seq != 2 || !testkit.Measured(trip.MS) || trips.Answered != 2 || !testkit.Measured(trips.Min) || trips.Min > trips.Avg || trips.Avg > trips.Max {
 		t.Errorf("in JSON: %+v", got)
 	}
 }

@@ -30,7 +30,7 @@ var languages = []language{
 	},
 	{
 		"Python", "survey", "worker.py",
-		[][]string{{"/usr/bin/python3"}, {"python3"}}, // distribution packages are installed for the first
+		[][]string{{"/usr/bin/python3"}, {"python3"}, {"python"}}, // distribution packages are for the first, and Windows has the last
 		[]string{"-c", "import websockets"},
 		"no python3 with the websockets module found: install python3-websockets or run pip install websockets",
 	},

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -108,18 +107,15 @@ func TestRunCanceled(t *testing.T) {
 // An interrupt during a probe is not reported as a missing language.
 func TestRunInterrupted(t *testing.T) {
 	path := t.TempDir()
-	started := filepath.Join(path, "started")
-	script := fmt.Sprintf("#!/bin/sh\n: > '%s'\nexec /bin/sleep 600\n", started)
-	if err := os.WriteFile(filepath.Join(path, "node"), []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", path)
+	original := languages[0].interpreters
+	defer func() { languages[0].interpreters = original }()
+	languages[0].interpreters = [][]string{testkit.ChildArgs("save "+path, "hang")}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // only guards against a hang
 	defer cancel()
 	go func() {
 		defer cancel()
 		for poll := time.NewTicker(time.Millisecond); ctx.Err() == nil; <-poll.C {
-			if _, err := os.Stat(started); err == nil {
+			if started, _ := os.ReadDir(path); len(started) > 0 {
 				return
 			}
 		}

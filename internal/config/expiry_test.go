@@ -2,13 +2,13 @@ package config_test
 
 import (
 	"context"
-	"os"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -52,7 +52,7 @@ func TestWatchCertificates(t *testing.T) {
 		defer watch()()
 		expect(0, expired+first) // at the start
 
-		testkit.Must(t, os.Rename(testkit.NewCA(t).File, file))
+		testkit.Must(t, atomicfile.Rename(testkit.NewCA(t).File, file))
 		expect(47 * time.Minute)
 		expect(time.Minute, due+second)
 	})

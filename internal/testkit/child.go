@@ -20,6 +20,7 @@ const childFlag = "-testkit.child"
 //	save DIR     writes MPREG_URL and MPREG_TOKEN to a new file in DIR whose name begins with "key"
 //	watch DIR    from then on, exits with status 0 once DIR has a file named after the process ID
 //	wait         waits for the end of the standard input
+//	hang         waits until it is killed
 //	fail         exits with status 1
 //	args         prints the remaining arguments, each between < and >, instead of performing them
 func ChildArgs(steps ...string) []string {
@@ -55,6 +56,8 @@ func RunChild() {
 			go exitOnFile(filepath.Join(operand, pid))
 		case "wait":
 			_, err = io.Copy(io.Discard, os.Stdin)
+		case "hang":
+			Delay(time.Hour)
 		case "fail":
 			os.Exit(1)
 		case "args":

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
@@ -47,11 +48,11 @@ func TestCertificateIsReplaced(t *testing.T) {
 
 	other := testkit.NewCA(t)
 	newCert, newKey := other.Issue("node")
-	testkit.Must(t, os.Rename(newCert, cert)) // a moment without the key that belongs to it
+	testkit.Must(t, atomicfile.Rename(newCert, cert)) // a moment without the key that belongs to it
 	if _, err := nodetest.Connect(t, s.URL(), withFiles(t, mpreg.TLSFiles{CA: ca.File})).Call(t.Context(), "echo", 1); err != nil {
 		t.Errorf("while only one of two files is replaced: %v", err)
 	}
-	testkit.Must(t, os.Rename(newKey, key))
+	testkit.Must(t, atomicfile.Rename(newKey, key))
 	testkit.Eventually(t, "the new certificate", func() bool {
 		c := mpreg.NewClient(s.URL(), withFiles(t, mpreg.TLSFiles{CA: other.File}))
 		defer c.Close()

@@ -142,7 +142,7 @@ func TestFunctionsOverTheWire(t *testing.T) {
 	status, err := mpreg.Call[mpreg.Status](t.Context(), c, "mpreg.status")
 	testkit.Must(t, err)
 	if status.Node != "n1" || status.NodeID != s.ID() || status.Cluster != "c1" || status.URL != s.URL() || status.State != "running" ||
-		status.Links != 1 || status.InFlight != 1 || status.Functions != 1 || status.Goroutines < 1 || status.UptimeSeconds <= 0 {
+		status.Links != 1 || status.InFlight != 1 || status.Functions != 1 || status.Goroutines < 1 || !testkit.Measured(status.UptimeSeconds) {
 		t.Errorf("status: %+v", status)
 	}
 }

@@ -22,8 +22,8 @@ func TestStatus(t *testing.T) {
 	testkit.Must(t, err)
 	got := s.Status()
 	for _, status := range []*mpreg.Status{&got, &asked} {
-		if status.UptimeSeconds <= 0 || status.Goroutines < 1 || time.Since(status.Started) < 0 || status.Started.IsZero() ||
-			status.CPUSeconds <= 0 || status.CPUs < 1 || status.MemoryBytes < 1<<20 {
+		if !testkit.Measured(status.UptimeSeconds) || status.Goroutines < 1 || time.Since(status.Started) < 0 || status.Started.IsZero() ||
+			!testkit.Measured(status.CPUSeconds) || status.CPUs < 1 || status.MemoryBytes < 1<<20 {
 			t.Errorf("got %+v", status)
 		}
 		status.UptimeSeconds, status.Goroutines, status.Started = 0, 0, time.Time{}

@@ -300,7 +300,8 @@ func TestOnEvent(t *testing.T) {
 			for _, e := range events {
 				node := map[string]string{near.ID(): "near", far.ID(): "far"}[e.NodeID]
 				steps = append(steps, fmt.Sprintf("%s %s %s %s %d %v", e.Kind, e.Command, e.Function, node, e.Bytes, e.Err != nil))
-				if (e.Kind == mpreg.CommandStarted) != (e.Duration == 0) || e.Time.IsZero() {
+				started := e.Kind == mpreg.CommandStarted
+				if started && e.Duration != 0 || !started && !testkit.Measured(e.Duration) || e.Time.IsZero() {
 					t.Errorf("%+v", e)
 				}
 			}

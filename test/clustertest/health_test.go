@@ -1,7 +1,6 @@
 package clustertest_test
 
 import (
-	"os"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -10,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -85,7 +85,7 @@ func TestGossipedCertificates(t *testing.T) {
 		expect("at the start")
 
 		issued = time.Now().Truncate(time.Second)
-		testkit.Must(t, os.Rename(testkit.NewCA(t).File, file))
+		testkit.Must(t, atomicfile.Rename(testkit.NewCA(t).File, file))
 		expect("after a renewal")
 
 		owner.MustRegister("f", func() {})

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -104,7 +105,7 @@ func (d directory) write(name string, lines ...string) string {
 	d.t.Helper()
 	path := filepath.Join(d.path, name)
 	testkit.Must(d.t, os.WriteFile(path+".new", []byte(strings.Join(lines, "\n")+"\n"), 0o600))
-	testkit.Must(d.t, os.Rename(path+".new", path))
+	testkit.Must(d.t, atomicfile.Rename(path+".new", path))
 	return path
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -25,7 +26,7 @@ func (c *cell) editAccessFile(replacement string) {
 	zeroKey := `{"keys":[{"kty":"oct","k":"` + strings.Repeat("A", 43) + `"}]}`
 	testkit.Must(c, os.WriteFile(filepath.Join(filepath.Dir(c.accessPath), "keys.json"), []byte(zeroKey), 0o600))
 	testkit.Must(c, os.WriteFile(c.accessPath+".new", []byte(edited), 0o600))
-	testkit.Must(c, os.Rename(c.accessPath+".new", c.accessPath))
+	testkit.Must(c, atomicfile.Rename(c.accessPath+".new", c.accessPath))
 	testkit.Eventually(c, "the access file is reloaded", func() bool {
 		allowed, _ := c.accessFile.Check("marker", "echo")
 		return allowed

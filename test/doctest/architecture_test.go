@@ -57,11 +57,10 @@ func TestGuideToTests(t *testing.T) {
 func directories(t *testing.T) []string {
 	t.Helper()
 	var list []string
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || !entry.IsDir() || path == root {
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() || name == "." {
 			return err
 		}
-		name := filepath.ToSlash(strings.TrimPrefix(path, root+string(filepath.Separator)))
 		switch {
 		case strings.HasPrefix(name, "."), name == "docs", strings.HasSuffix(name, "testdata"):
 			return fs.SkipDir

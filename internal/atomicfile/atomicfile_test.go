@@ -1,4 +1,4 @@
-package main
+package atomicfile
 
 import (
 	"os"
@@ -12,11 +12,11 @@ import (
 func TestReplaceFileThatIsBeingRead(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "node.pem")
 	synctest.Test(t, func(t *testing.T) {
-		testkit.Must(t, replaceFile(name, []byte("old"), publicFile))
+		testkit.Must(t, Write(name, []byte("old"), Public))
 		reader, err := os.Open(name)
 		testkit.Must(t, err)
 		replaced := make(chan error, 1)
-		go func() { replaced <- replaceFile(name, []byte("new"), publicFile) }()
+		go func() { replaced <- Write(name, []byte("new"), Public) }()
 		synctest.Wait()
 		testkit.Must(t, reader.Close())
 		testkit.Must(t, <-replaced)

@@ -1,4 +1,5 @@
-package main
+// Package atomicfile replaces files that other programs may be reading.
+package atomicfile
 
 import (
 	"errors"
@@ -10,19 +11,19 @@ import (
 	"time"
 )
 
-// replaceFile writes a file in one step, so that no program reads a part of it, and a full disk loses nothing.
-func replaceFile(name string, data []byte, mode fs.FileMode) error {
+// Write writes a file in one step, so that no program reads a part of it, and a full disk loses nothing.
+func Write(name string, data []byte, mode fs.FileMode) error {
 	next, err := os.CreateTemp(filepath.Dir(name), ".mpreg-*")
 	if err != nil {
 		return err
 	}
 	_, err = next.Write(data)
-	if err == nil && mode != privateFile { // which it has already; some file systems cannot change modes
+	if err == nil && mode != Private { // which it has already; some file systems cannot change modes
 		err = next.Chmod(mode)
 	}
 	err = errors.Join(err, next.Sync(), next.Close())
 	if err == nil {
-		err = rename(next.Name(), name)
+		err = Rename(next.Name(), name)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(next.Name()))
@@ -32,13 +33,13 @@ func replaceFile(name string, data []byte, mode fs.FileMode) error {
 
 // The modes of a file that only its owner can read, and of one that everyone can.
 const (
-	privateFile fs.FileMode = 0o600
-	publicFile  fs.FileMode = 0o644
+	Private fs.FileMode = 0o600
+	Public  fs.FileMode = 0o644
 )
 
-// rename is [os.Rename] with retries for Windows, where it fails while another program has either file open. A node
+// Rename is [os.Rename] with retries for Windows, where it fails while another program has either file open. A node
 // that reloads its certificate does so for a moment, as does a virus scanner.
-func rename(from, to string) error {
+func Rename(from, to string) error {
 	const (
 		timeout          = 2 * time.Second
 		retryDelay       = 20 * time.Millisecond
