@@ -170,7 +170,7 @@ func uncheckedError(err error) *Error {
 func (c *Client) inquirer() *Client {
 	return &Client{core: c.core, call: callOptions{
 		timeout: c.call.timeout, headers: c.call.headers, clusterID: c.call.clusterID, wait: c.call.wait,
-		idempotent: true, anyNode: true, codec: codec.JSON{},
+		idempotent: true, anyNode: true, codec: codec.JSON{}, chains: c.call.chains,
 	}}
 }
 

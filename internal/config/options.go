@@ -47,6 +47,7 @@ type ServerOptions struct {
 	AccessFile     hook.AccessFile // may be nil
 	Tracer         hook.Tracer
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
+	Outgoing       any          // the interceptors of in-process clients, in a type of package mpreg
 
 	IgnoreEnvironment bool              // see [hook.IgnoreEnvironment]
 	SecurityWarnings  []SecurityWarning // set by [Resolve]

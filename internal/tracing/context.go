@@ -5,12 +5,13 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/boundary"
 	"github.com/mpreg/mpreg/internal/redact"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // TraceKey is the context key of a *Trace. It is exported for custom context types.
-type TraceKey struct{}
+type TraceKey struct{ boundary.Crossing }
 
 // traceContext stores a Trace inline, which saves an allocation over context.WithValue.
 type traceContext struct {

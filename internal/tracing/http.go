@@ -3,10 +3,11 @@ package tracing
 import (
 	"context"
 
+	"github.com/mpreg/mpreg/internal/boundary"
 	"github.com/mpreg/mpreg/internal/redact"
 )
 
-type baseKey struct{}
+type baseKey struct{ boundary.Crossing }
 
 // ContextWithHTTP returns the context for the calls of an HTTP request, whose own context is ctx. A trace
 // that middleware has put in ctx takes precedence over the headers. base is the context passed to

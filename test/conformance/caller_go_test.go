@@ -24,19 +24,28 @@ func connectGoJSON(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, c
 func connectGoCBOR(t *testing.T, e endpoint) sendFunc { return connectGo(t, e, codec.CBOR{}) }
 
 func connectInProcess(_ *testing.T, e endpoint) sendFunc {
-	return goCaller{e.node.Client(), codec.JSON{}}.send
+	return goCaller{e.node.Client().With(e.intercept()), codec.JSON{}}.send
 }
 
 // connectClientFor makes each request as an HTTP handler would for its sender.
 func connectClientFor(_ *testing.T, e endpoint) sendFunc {
+	intercept := e.intercept()
 	return func(ctx context.Context, r request) response {
 		client, err := clientFor(ctx, e)
 		if err != nil {
 			return response{Err: failureOf(err)}
 		}
 		// Only the context of the HTTP request ends the call.
-		return goCaller{client, codec.JSON{}}.send(context.WithoutCancel(ctx), r)
+		return goCaller{client.With(intercept), codec.JSON{}}.send(context.WithoutCancel(ctx), r)
 	}
+}
+
+// intercept returns nil without interceptors, so that the other scenarios take the path that recycles memory.
+func (e endpoint) intercept() mpreg.CallOption {
+	if e.interceptors == nil {
+		return nil
+	}
+	return mpreg.Intercept(e.interceptors...)
 }
 
 func clientFor(ctx context.Context, e endpoint) (*mpreg.Client, error) {

@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"context"
 	"strconv"
 	"strings"
 
@@ -97,4 +98,16 @@ func mixedSizes(c *cell) {
 			c.wantResult(c.await(requests[i]), strings.Repeat(letter+strconv.Itoa(i), size/2))
 		}
 	}
+}
+
+func isolatedContext(c *cell) {
+	type key struct{}
+	c.ownCluster(mpreg.Config{})
+	callers := c.executingNode().Client()
+	leaks := func(ctx context.Context, _ any) bool {
+		return ctx.Value(key{}) != nil || mpreg.FromContext(ctx) == callers
+	}
+	testkit.Must(c, c.executingNode().Replace("identity", mpreg.Func(leaks, mpreg.Isolated())))
+	ctx := mpreg.NewContext(context.WithValue(c.ctx, key{}, "value"), callers)
+	c.wantResult(c.send(ctx, call("identity", nil)), false)
 }

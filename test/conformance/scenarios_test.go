@@ -81,6 +81,7 @@ var scenarios = []scenario{
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
 	{"context/printed", printedContext, "A printed or logged context shows no header value."},
+	{"context/isolated", isolatedContext, "An isolated function sees no context value of its caller, and does not inherit its client."},
 	{"context/kept", keptContext, "A context that a function keeps still describes its own call."},
 
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
@@ -226,7 +227,7 @@ var exclusions = []exclusion{
 		[]string{worker}, "The worker declares no signatures.",
 	},
 	{
-		[]string{"values/stored", "context/kept", "drain/server-client"},
+		[]string{"values/stored", "context/kept", "context/isolated", "drain/server-client"},
 		[]string{worker, pythonWorker, javascriptWorker}, "A worker shares no memory with the node.",
 	},
 	{
@@ -268,10 +269,6 @@ var exclusions = []exclusion{
 	{
 		[]string{"input-stream/client-interceptor"},
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "Only the Go client has interceptors.",
-	},
-	{
-		[]string{"input-stream/client-interceptor"},
-		[]string{"in-process", "client-for"}, "An in-process client takes no interceptors.",
 	},
 	{
 		[]string{"cancel/call", "cancel/nested", "graph/chain-cancel", "input-stream/cancel"},
@@ -331,7 +328,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"values/*", "oncall/signatures", "oncall/in-caller", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
-			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "access/tenant", "routing/moved-stream",
+			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "access/tenant", "routing/moved-stream", "context/isolated",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},
