@@ -12,18 +12,34 @@ import (
 // This file is all that providers and callers share. In a larger project it
 // would be a package of its own.
 
-// The service's functions. A handler or a call that does not match its
-// definition does not compile.
-const (
-	PlaceOrder   mpreg.Def[func(context.Context, Order) error]                        = "orders.place"
-	GetOrder     mpreg.Def[func(ctx context.Context, id int) (Order, error)]          = "orders.get"
-	ImportOrders mpreg.Def[func(context.Context, []Order) iter.Seq2[Progress, error]] = "orders.import"
-	ExportOrders mpreg.Def[func(context.Context) ([]Order, error)]                    = "orders.export"
-	TotalRevenue mpreg.Def[func(context.Context, ...[]Order) ([]Revenue, error)]      = "reports.revenue"
-)
+//go:generate go tool mpreggen -prefix orders Orders
+//go:generate go tool mpreggen -prefix reports Reports
+
+// Orders stores the orders of one region.
+type Orders interface {
+	// Place stores an order.
+	Place(ctx context.Context, order Order) error
+	// Get returns the order with the given ID.
+	Get(ctx context.Context, id int) (Order, error)
+	// Import stores a list of orders, and streams its progress.
+	Import(ctx context.Context, orders []Order) iter.Seq2[Progress, error]
+	// Export returns all orders.
+	Export(ctx context.Context) ([]Order, error)
+}
+
+// Reports summarizes orders.
+type Reports interface {
+	// Revenue totals lists of orders by article, highest revenue first.
+	Revenue(ctx context.Context, lists ...[]Order) ([]Revenue, error)
+	// Bestseller returns the article with the highest revenue in a region.
+	Bestseller(ctx context.Context, region string) (string, error)
+}
 
 // at returns the loc (label) for a region's orders.
 func at(region string) string { return "region=" + region }
+
+// ordersIn returns a client of a region's store, wherever that runs.
+func ordersIn(region string) Orders { return OrdersClient{mpreg.At(at(region))} }
 
 // Order is a customer's purchase. The node checks the validate tags before
 // calling a function.

@@ -1,6 +1,6 @@
-// Service is a small three-process shop that you can use as a template for your
-// own service. Two stores each keep the orders of one region, and a third
-// process builds reports from them. See README.md for how to run it.
+// Service is a small shop that you can use as a template for your own service.
+// Two stores each keep the orders of one region, and a third service builds
+// reports from them. They run as one process or as three; see README.md.
 package main
 
 import (
@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -31,19 +32,26 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	switch {
+	case len(args) == 1 && args[0] == "all":
+		return serve(ctx, "shop", registerAll)
 	case len(args) == 2 && args[0] == "store":
 		return serve(ctx, "store-"+args[1], newStore(args[1]).register)
 	case len(args) == 1 && args[0] == "reports":
 		return serve(ctx, "reports", registerReports)
 	case len(args) == 1 && args[0] == "tour":
-		client, err := connect()
+		client, err := mpreg.ClientFromEnv(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)) // providers may still be starting
 		if err != nil {
 			return err
 		}
 		defer client.Close()
-		return tour(ctx, client, os.Stdout)
+		return tour(mpreg.NewContext(ctx, client), os.Stdout)
 	}
-	return errors.New(`expected "store REGION", "reports" or "tour" (see examples/service/README.md)`)
+	return errors.New(`expected "all", "store REGION", "reports" or "tour" (see examples/service/README.md)`)
+}
+
+// registerAll puts the whole shop on one node.
+func registerAll(server *mpreg.Server) error {
+	return errors.Join(newStore("eu").register(server), newStore("us").register(server), registerReports(server))
 }
 
 // serve runs a node until ctx is canceled and the node has drained. The port,

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -20,23 +21,24 @@ func shop(t *testing.T) *mpregtest.Cluster {
 }
 
 func TestOrders(t *testing.T) {
-	client, ctx := shop(t).Client(mpreg.At(at("eu"))), t.Context()
+	ctx := mpreg.NewContext(t.Context(), shop(t).Client())
+	orders := ordersIn("eu")
 	pen, ink := Order{1, "pen", 250}, Order{1, "ink", 799}
 	for range 2 {
-		if err := PlaceOrder.Bind(client)(ctx, pen); err != nil {
+		if err := orders.Place(ctx, pen); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := GetOrder.Bind(client)(ctx, 1); got != pen || err != nil {
+	if got, err := orders.Get(ctx, 1); got != pen || err != nil {
 		t.Errorf("getting the order: %v, %v", got, err)
 	}
 	importOne := func(o Order) (err error) {
-		for _, failure := range ImportOrders.Bind(client)(ctx, []Order{o}) {
+		for _, failure := range orders.Import(ctx, []Order{o}) {
 			err = failure
 		}
 		return err
 	}
-	for _, err := range []error{PlaceOrder.Bind(client)(ctx, ink), importOne(ink)} {
+	for _, err := range []error{orders.Place(ctx, ink), importOne(ink)} {
 		if conflict, ok := errors.AsType[*ConflictError](err); !ok || conflict.Existing != pen {
 			t.Errorf("reusing an ID: %v", err)
 		}
@@ -47,12 +49,12 @@ func TestOrders(t *testing.T) {
 }
 
 func TestRegions(t *testing.T) {
-	client, ctx := shop(t).Client(), t.Context()
-	if err := PlaceOrder.Bind(client, mpreg.At(at("eu")))(ctx, Order{1, "pen", 250}); err != nil {
+	ctx := mpreg.NewContext(t.Context(), shop(t).Client())
+	if err := ordersIn("eu").Place(ctx, Order{1, "pen", 250}); err != nil {
 		t.Fatal(err)
 	}
 	for region, want := range map[string]error{"eu": nil, "us": ErrNoOrder, "asia": mpreg.NotFound} {
-		if _, err := GetOrder.Bind(client, mpreg.At(at(region)))(ctx, 1); !errors.Is(err, want) {
+		if _, err := ordersIn(region).Get(ctx, 1); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", region, err, want)
 		}
 	}
@@ -61,11 +63,31 @@ func TestRegions(t *testing.T) {
 // The report's coordinator receives the two imports but neither export.
 func TestExportsBypassCoordinator(t *testing.T) {
 	c := shop(t)
-	if err := tour(t.Context(), c.ClientOf([]int{1}), io.Discard); err != nil {
+	if err := tour(mpreg.NewContext(t.Context(), c.ClientOf([]int{1})), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	exports, imports := c.Node(0).Server().Status().LinkBytes.In, c.Node(1).Server().Status().LinkBytes.In
-	if exports < 1<<20 || imports > exports*5/4 {
+	if exports < 1<<20 || imports > exports*5/6 { // Bestseller reads a third export
 		t.Errorf("the reports node read %d bytes and the coordinator read %d", exports, imports)
+	}
+}
+
+func TestOneProcessOrThree(t *testing.T) {
+	testkit.Slow(t)
+	single := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return registerAll(s) }))
+	var one, three strings.Builder
+	testkit.Must(t, tour(mpreg.NewContext(t.Context(), single.Client()), &one))
+	testkit.Must(t, tour(mpreg.NewContext(t.Context(), shop(t).Client()), &three))
+	if one.String() != three.String() {
+		t.Errorf("one process:\n%s\nthree processes:\n%s", &one, &three)
+	}
+}
+
+func TestBestsellerWithoutCluster(t *testing.T) {
+	eu := newStore("eu")
+	testkit.Must(t, eu.Place(t.Context(), Order{1, "pen", 250}))
+	got, err := reports{func(string) Orders { return eu }}.Bestseller(t.Context(), "eu")
+	if got != "pen" || err != nil {
+		t.Errorf("got %q, %v, want pen", got, err)
 	}
 }

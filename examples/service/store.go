@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -26,18 +25,14 @@ func newStore(region string) *store { return &store{region: region, orders: make
 // register registers the store's functions. All stores use the same function
 // names and differ only in their loc.
 func (s *store) register(server *mpreg.Server) error {
-	locs, idempotent := []string{at(s.region)}, mpreg.Idempotent()
-	return errors.Join(
-		PlaceOrder.Register(server, s.place, locs, idempotent, mpreg.Doc("Stores an order.")),
-		GetOrder.Register(server, s.get, locs, idempotent, mpreg.Doc("Returns the order with the given ID.")),
-		ImportOrders.Register(server, s.importAll, locs, idempotent, mpreg.Doc("Stores a list of orders and streams its progress.")),
-		ExportOrders.Register(server, s.export, locs, idempotent, mpreg.Doc("Returns all orders."),
-			mpreg.MaxConcurrent(2)), // each call copies every order
-	)
+	return OrdersRegistrar{
+		Options:       []mpreg.FuncOption{mpreg.Idempotent()},
+		ExportOptions: []mpreg.FuncOption{mpreg.MaxConcurrent(2)}, // each call copies every order
+	}.Register(server, s, at(s.region))
 }
 
-// place is idempotent, so a caller can safely retry after a lost response.
-func (s *store) place(_ context.Context, o Order) error {
+// Place is idempotent, so a caller can safely retry after a lost response.
+func (s *store) Place(_ context.Context, o Order) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if before, ok := s.orders[o.ID]; ok && before != o {
@@ -47,7 +42,7 @@ func (s *store) place(_ context.Context, o Order) error {
 	return nil
 }
 
-func (s *store) get(_ context.Context, id int) (Order, error) {
+func (s *store) Get(_ context.Context, id int) (Order, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	o, ok := s.orders[id]
@@ -60,12 +55,12 @@ func (s *store) get(_ context.Context, id int) (Order, error) {
 // progressEvery is the number of orders between progress reports.
 const progressEvery = 10_000
 
-// importAll is a streaming function. It stops at the first error or when the
+// Import is a streaming function. It stops at the first error or when the
 // caller goes away.
-func (s *store) importAll(ctx context.Context, orders []Order) iter.Seq2[Progress, error] {
+func (s *store) Import(ctx context.Context, orders []Order) iter.Seq2[Progress, error] {
 	return func(yield func(Progress, error) bool) {
 		for i, o := range orders {
-			if err := s.place(ctx, o); err != nil {
+			if err := s.Place(ctx, o); err != nil {
 				yield(Progress{}, err)
 				return
 			}
@@ -76,7 +71,7 @@ func (s *store) importAll(ctx context.Context, orders []Order) iter.Seq2[Progres
 	}
 }
 
-func (s *store) export(context.Context) ([]Order, error) {
+func (s *store) Export(context.Context) ([]Order, error) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Collect(maps.Values(s.orders)), nil

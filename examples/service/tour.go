@@ -1,49 +1,18 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/mpreg/mpreg"
 )
 
-// connect returns a client that takes its URL, CA and token from the
-// environment. Its calls wait for providers that are still starting.
-func connect() (*mpreg.Client, error) {
-	cfg, err := mpreg.ConfigFromEnv()
-	if err != nil {
-		return nil, err
-	}
-	url, _, err := mpreg.LookupEnv("MPREG_URL")
-	if err != nil {
-		return nil, err
-	}
-	opts := []mpreg.ClientOption{mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)}
-	if cfg.TLSCA != "" {
-		trust, err := mpreg.TLSFromFiles(mpreg.TLSFiles{CA: cfg.TLSCA})
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, trust)
-	}
-	if cfg.TokenFile != "" {
-		token, err := mpreg.TokenFromFile(cfg.TokenFile)
-		if err != nil {
-			return nil, err
-		}
-		opts = append(opts, token)
-	}
-	return mpreg.NewClient(cmp.Or(url, "ws://127.0.0.1:6747"), opts...), nil
-}
-
-// tour uses the service as another program would.
-func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
+// tour uses the service as another program would, through the client in ctx.
+func tour(ctx context.Context, out io.Writer) error {
 	for _, region := range []string{"eu", "us"} {
-		for p, err := range ImportOrders.Bind(client, mpreg.At(at(region)))(ctx, samples(21_000)) {
+		for p, err := range ordersIn(region).Import(ctx, samples(21_000)) {
 			if err != nil {
 				return err
 			}
@@ -51,13 +20,13 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 		}
 	}
 
+	client := mpreg.FromContext(ctx)
 	// A running store may have been built from another version of api.go.
-	if err := GetOrder.Check(ctx, client); err != nil {
+	if err := OrdersGet.Check(ctx, client); err != nil {
 		return err
 	}
-	getOrder := GetOrder.Bind(client, mpreg.At(at("eu")))
 	for _, id := range []int{7, 99_999} {
-		switch order, err := getOrder(ctx, id); {
+		switch order, err := ordersIn("eu").Get(ctx, id); {
 		case errors.Is(err, ErrNoOrder):
 			fmt.Fprintf(out, "order %d: not found\n", id)
 		case err != nil:
@@ -67,11 +36,17 @@ func tour(ctx context.Context, client *mpreg.Client, out io.Writer) error {
 		}
 	}
 
+	best, err := ReportsClient{}.Bestseller(ctx, "us")
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "bestseller in us: %s\n", best)
+
 	// The two exports run in parallel. Their results go directly from the stores to
 	// the reports node, without passing through this program.
 	r := mpreg.NewRequest()
-	eu, us := ExportOrders.Add(r).At(at("eu")), ExportOrders.Add(r).At(at("us"))
-	sum := TotalRevenue.Add(r, eu, us)
+	eu, us := OrdersExport.Add(r).At(at("eu")), OrdersExport.Add(r).At(at("us"))
+	sum := ReportsRevenue.Add(r, eu, us)
 	response, err := client.Do(ctx, r)
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 	"time"
 
@@ -12,19 +11,6 @@ import (
 )
 
 // This file has the code of docs/guides/recipes.md. recipe_test.go checks what the page says about it.
-
-func registerMethods[I any](server *mpreg.Server, prefix string, impl I) error {
-	v := reflect.ValueOf(&impl).Elem()
-	for m := range v.Type().Methods() {
-		if !m.IsExported() { // generated interfaces have one, such as mustEmbedUnimplemented
-			continue
-		}
-		if err := server.Register(prefix+m.Name, v.Method(m.Index).Interface()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 func oncePerKey[V any](load func(key string) (V, error)) func(key string) (V, error) {
 	var loaded sync.Map
@@ -166,48 +152,4 @@ func Example_recipeBatching() {
 
 	fmt.Println(client.Call(ctx, "embed", "alone"))
 	// Output: [5] <nil>
-}
-
-type Cart interface {
-	Add(item string)
-	Items() []string
-	mustEmbedUnimplementedCart()
-}
-
-type memoryCart struct {
-	mu    sync.Mutex
-	items []string
-}
-
-func (c *memoryCart) Add(item string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.items = append(c.items, item)
-}
-
-func (c *memoryCart) Items() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.items
-}
-
-func (*memoryCart) mustEmbedUnimplementedCart() {}
-
-func (*memoryCart) Close() error { return nil }
-
-func Example_recipeMethods() {
-	server, client, stop := serve(mpreg.Config{})
-	defer stop()
-
-	err := registerMethods[Cart](server, "cart.", &memoryCart{}) // cart.Add and cart.Items
-
-	check(err)
-	fmt.Println(client.Call(ctx, "cart.Add", "tea"))
-	fmt.Println(client.Call(ctx, "cart.Items"))
-	_, err = client.Call(ctx, "cart.Close")
-	fmt.Println(errors.Is(err, mpreg.NotFound))
-	// Output:
-	// null <nil>
-	// ["tea"] <nil>
-	// true
 }

@@ -9,10 +9,13 @@ import (
 )
 
 // TestGo checks that each Go block in the documents also occurs in an example that is compiled and run:
-// in this package, the root package, its sibling packages or test/integrations. Only white space may differ.
+// in this package, the root package, its sibling packages, test/integrations or test/servicetest. Only white space may differ.
 func TestGo(t *testing.T) {
 	var files []string
-	for _, pattern := range []string{"example_*_test.go", root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go"} {
+	for _, pattern := range []string{
+		"example_*_test.go", root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go",
+		"../servicetest/example_test.go", "../servicetest/billing.go",
+	} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {
 			t.Fatalf("no examples are called %s: %v", pattern, err)

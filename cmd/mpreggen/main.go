@@ -1,0 +1,127 @@
+// Mpreggen turns Go interfaces into mpreg services. Add it to your module with
+//
+//	go get -tool github.com/mpreg/mpreg/cmd/mpreggen
+//
+// and put this line into the package that declares the interface:
+//
+//	//go:generate go tool mpreggen Billing
+//
+// "go generate" then writes billing_mpreg.go, which declares:
+//
+//   - RegisterBilling, which registers an implementation on a node
+//   - BillingRegistrar, which does the same with options
+//   - BillingClient, an implementation that calls the cluster
+//   - an mpreg.Def for each method, such as BillingCharge, for call graphs and checks
+//
+// "go tool mpreggen -h" lists the flags, and docs/guides/services.md is the guide.
+package main
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+const usage = `Usage: mpreggen [flags] INTERFACE...
+
+For each named interface of the package in the current directory, mpreggen writes a file
+such as billing_mpreg.go, with a client and a function that registers an implementation.
+
+Flags:
+`
+
+const (
+	exitFailure = 1
+	exitUsage   = 2
+)
+
+func main() { os.Exit(run(os.Args[1:], os.Stderr)) }
+
+// run executes a command line, and returns the exit status.
+func run(args []string, stderr io.Writer) int {
+	flags := flag.NewFlagSet("mpreggen", flag.ContinueOnError)
+	flags.SetOutput(stderr)
+	flags.Usage = func() {
+		fmt.Fprint(stderr, usage)
+		flags.PrintDefaults()
+	}
+	dir := flags.String("dir", ".", "write into the package in this `directory`, which is created if necessary")
+	prefix := flags.String("prefix", "", "name the functions `PREFIX`.Method (default package.Interface, or Interface in package main)")
+	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
+		return 0
+	} else if err != nil {
+		return exitUsage
+	}
+	names := flags.Args()
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {
+		fmt.Fprintln(stderr, "mpreggen: name at least one interface, and put the flags before the names")
+		flags.Usage()
+		return exitUsage
+	}
+	files, err := generate(names, *dir, strings.TrimSuffix(*prefix, "."))
+	if err == nil {
+		err = write(files)
+	}
+	if err != nil {
+		fmt.Fprintln(stderr, err) // without a prefix, so that editors recognize the positions
+		return exitFailure
+	}
+	return 0
+}
+
+// generate returns the contents of the files for the named interfaces, by path. Its error lists every problem.
+func generate(names []string, dir, prefix string) (map[string][]byte, error) {
+	if prefix != "" && len(names) > 1 {
+		return nil, errors.New("mpreggen: -prefix applies to one interface; use a go:generate line for each")
+	}
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	var paths []string
+	for _, name := range names {
+		path := filepath.Join(dir, strings.ToLower(name)+outputSuffix)
+		if slices.Contains(paths, path) {
+			return nil, fmt.Errorf("mpreggen: two interfaces would share the file %s; name each only once", filepath.Base(path))
+		}
+		paths = append(paths, path)
+	}
+	src, dst, err := load(dir, paths)
+	if err != nil {
+		return nil, err
+	}
+	files := make(map[string][]byte)
+	var problems []error
+	for i, name := range names {
+		s, err := newService(src, dst, name, prefix)
+		if err == nil {
+			files[paths[i]], err = s.render()
+		}
+		problems = append(problems, err)
+	}
+	return files, errors.Join(problems...)
+}
+
+// write leaves unchanged files alone, so that tools which watch them have no work.
+//
+//nolint:gosec // source files get the usual permissions
+func write(files map[string][]byte) error {
+	for path, contents := range files {
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, contents) {
+			continue
+		}
+		if err := os.MkdirAll(filepath.Dir(path), 0o777); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, contents, 0o666); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+func TestMain(m *testing.M) { testkit.Main(m) }
+
+// enterModule creates a module that has the given files and can import mpreg, and makes it the current directory.
+func enterModule(t *testing.T, files map[string]string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	_, requirements, _ := strings.Cut(readFile(t, testkit.Root("go.mod")), "\n")
+	files["go.mod"] = fmt.Sprintf("module example.com/shop\n%srequire github.com/mpreg/mpreg v0.0.0\nreplace github.com/mpreg/mpreg => %q\n",
+		requirements, testkit.Root())
+	files["go.sum"] = readFile(t, testkit.Root("go.sum"))
+	for name, text := range files {
+		testkit.Must(t, os.MkdirAll(filepath.Dir(name), 0o700))
+		testkit.Must(t, os.WriteFile(name, []byte(text), 0o600))
+	}
+}
+
+func readFile(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(name)
+	testkit.Must(t, err)
+	return string(text)
+}
+
+// execute runs a command line, checks its exit status, and returns its messages.
+func execute(t *testing.T, wantStatus int, line string) string {
+	t.Helper()
+	var stderr strings.Builder
+	if status := run(strings.Fields(line), &stderr); status != wantStatus {
+		t.Fatalf("mpreggen %s: status %d, want %d\n%s", line, status, wantStatus, &stderr)
+	}
+	return stderr.String()
+}
+
+func wantParts(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing from:\n%s", part, text)
+		}
+	}
+}
+
+func TestCommittedOutputIsCurrent(t *testing.T) {
+	testkit.Slow(t)
+	for _, c := range []struct{ dir, prefix, names string }{
+		{"test/servicetest", "", "Accounts Bank Billing"},
+		{"examples/service", "orders", "Orders"},
+		{"examples/service", "reports", "Reports"},
+	} {
+		t.Chdir(testkit.Root(c.dir))
+		files, err := generate(strings.Fields(c.names), ".", c.prefix)
+		testkit.Must(t, err)
+		for name, text := range files {
+			if diff := cmp.Diff(readFile(t, name), string(text)); diff != "" {
+				t.Errorf("run go generate for %s (-committed +generated):\n%s", name, diff)
+			}
+		}
+	}
+}
+
+const billingSource = `package shop
+import "context"
+type Billing interface{ Charge(context.Context, int) error }
+var _ Billing = BillingClient{}
+`
+
+func TestEarlierOutputDoesNotMatter(t *testing.T) {
+	testkit.Slow(t)
+	enterModule(t, map[string]string{"shop.go": billingSource})
+	execute(t, 0, "Billing")
+	want := readFile(t, "billing_mpreg.go")
+	for _, earlier := range []string{want, "", "<<<<<<< HEAD\n" + want, want[:len(want)/2], strings.ReplaceAll(want, "shop", "old")} {
+		testkit.Must(t, os.WriteFile("billing_mpreg.go", []byte(earlier), 0o600))
+		execute(t, 0, "Billing")
+		if diff := cmp.Diff(want, readFile(t, "billing_mpreg.go")); diff != "" {
+			t.Errorf("after %.30q (-want +got):\n%s", earlier, diff)
+		}
+	}
+}
+
+func TestOutputCompiles(t *testing.T) {
+	testkit.Slow(t)
+	enterModule(t, map[string]string{
+		"a/errors/e.go": `package errors
+			import "context"
+			type Code int
+			type Getter[T any] interface{
+				// Get says "hello".
+				Get(ctx context.Context, key Code) (T, error)
+			}`,
+		"b/v2/e.go": "package errors\ntype Code string",
+		"shop.go": `package shop
+			import (. "context"; a "example.com/shop/a/errors"; b "example.com/shop/b/v2")
+			var slices, mpreg, OrdersStatus int
+			type Ctx = Context
+			type Tree struct{ Children []*Tree; Skipped func() ` + "`json:\"-\"`" + ` }
+			type Orders interface {
+				a.Getter[map[b.Code]Tree]
+				Status(_ Ctx, ctx, _, arg2, c, context int) (err error)
+				Client(Context, ...struct{ X int }) error
+			}
+			type private interface{ Orders }`,
+	})
+	execute(t, 0, "Orders private")
+	execute(t, 0, "-dir remote -prefix orders Orders")
+	wantParts(t, readFile(t, "orders_mpreg.go"), "const OrdersStatusDef ", `"shop.Orders.Get"`, `Doc("Get says \"hello\".")`)
+	wantParts(t, readFile(t, "private_mpreg.go"), "func registerPrivate(")
+	wantParts(t, readFile(t, "remote/orders_mpreg.go"), "package remote", "const OrdersStatus ", `"orders.Get"`)
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "./...").CombinedOutput(); err != nil {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+func TestMethodsThatCannotBeRemote(t *testing.T) {
+	methods := [][2]string{
+		{"Close() error", "add a context.Context"},
+		{"hidden(C) error", "export it"},
+		{"NoError(C) int", "add an error"},
+		{"Pair(C) (int, int, error)", "in a struct"},
+		{"Errors(C) (error, error)", "is an error"},
+		{"Callback(c C, f func()) error", "parameter f: func() cannot be sent"},
+		{"Channel(C) (<-chan int, error)", "iter.Seq2[T, error]"},
+		{"Download(C) (io.Reader, error)", "to stream bytes"},
+		{"Streams(C, io.Reader, io.Reader) error", "only one input stream"},
+		{"Opaque(C, *io.PipeReader) error", "would always arrive empty"},
+		{"Nested(C, []struct{ Err error }) error", "field Err: the interface error"},
+		{"Keys(C, map[float64]int) error", "use strings or integers"},
+		{"Undefined(C, []Missing) error", "does not compile"},
+	}
+	text := `package shop; import ("context"; "io"); type C = context.Context; type Bad interface {`
+	for _, m := range methods {
+		text += "\n" + m[0]
+	}
+	enterModule(t, map[string]string{"shop.go": billingSource, "bad.go": text + "\n}"})
+	messages := execute(t, exitFailure, "Billing Bad")
+	for i, m := range methods {
+		_, rest, _ := strings.Cut(messages, fmt.Sprintf("bad.go:%d:1: Bad.", i+2))
+		message, _, _ := strings.Cut(rest, "\n")
+		wantParts(t, message, m[1])
+	}
+	if written, _ := filepath.Glob("*" + outputSuffix); written != nil {
+		t.Errorf("it wrote %q despite the errors", written)
+	}
+}
+
+func TestUnusableArguments(t *testing.T) {
+	testkit.Slow(t)
+	enterModule(t, map[string]string{"own_mpreg.go": "package shop", "shop.go": billingSource + `
+		type Generic[T any] interface{ Get(context.Context) (T, error) }
+		type Partial interface{ Billing; Missing }
+		type Secret = Generic[secret]
+		type secret int
+		type Taken interface{ Billing }
+		type TakenClient struct{}`})
+	for line, want := range map[string]string{
+		"Absent":                  "declares no Absent",
+		"secret":                  "not an interface",
+		"Generic":                 "generate for an instance",
+		"Partial":                 "does not compile",
+		"Taken":                   "TakenClient is already declared at",
+		"Own":                     "did not write this file",
+		"Billing Billing":         "name each only once",
+		"-dir remote Secret":      "cannot refer to shop.secret",
+		"-prefix mpreg Billing":   "reserved",
+		"-prefix p Billing Taken": "applies to one interface",
+	} {
+		wantParts(t, execute(t, exitFailure, line), want)
+	}
+	wantParts(t, execute(t, exitUsage, "Billing -dir x"), "flags before the names")
+}

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"go/types"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// checkValue returns an error with a remedy if values of type t cannot be encoded and decoded again.
+//
+// Registration has the last word, but it needs reflection and so a running program. This check finds the common
+// mistakes earlier, and with their position. It is also stricter about results, which a generated client must decode.
+func checkValue(t types.Type) error { return make(valueChecker).check(t, false) }
+
+// A valueChecker holds the types that have been checked, because types can be recursive.
+type valueChecker map[types.Type]bool
+
+func (seen valueChecker) check(t types.Type, isField bool) error {
+	if seen[t] || decodesItself(t) {
+		return nil
+	}
+	seen[t] = true
+	switch u := t.Underlying().(type) {
+	case *types.Basic:
+		if u.Kind() == types.Invalid {
+			return errInvalid
+		}
+		if u.Info()&types.IsComplex != 0 || u.Kind() == types.Uintptr || u.Kind() == types.UnsafePointer {
+			return fmt.Errorf("%s cannot be sent; use integers, floats or a struct of them", describe(t))
+		}
+	case *types.Chan, *types.Signature:
+		return fmt.Errorf("%s cannot be sent; use plain data, or for a stream a parameter or result of type iter.Seq2[T, error]", describe(t))
+	case *types.Interface:
+		if !u.Empty() {
+			return interfaceError(t)
+		}
+	case *types.Map:
+		key, isBasic := u.Key().Underlying().(*types.Basic)
+		isPlainKey := isBasic && key.Info()&(types.IsString|types.IsInteger) != 0
+		if !isPlainKey && !hasMethod(u.Key(), "UnmarshalText") {
+			return fmt.Errorf("the keys of %s cannot be sent; use strings or integers", describe(t))
+		}
+		return seen.check(u.Elem(), isField)
+	case interface{ Elem() types.Type }:
+		return seen.check(u.Elem(), isField)
+	case *types.Struct:
+		fields := encodedFields(u)
+		if len(fields) == 0 && u.NumFields() > 0 && !isField { // as a field it may be harmless, like a mutex
+			return fmt.Errorf("%s would always arrive empty; export its fields, or send an ID in its place", describe(t))
+		}
+		for _, f := range fields {
+			if err := seen.check(f.Type(), true); err != nil {
+				return fmt.Errorf("field %s: %w", f.Name(), err)
+			}
+		}
+	}
+	return nil
+}
+
+func interfaceError(t types.Type) error {
+	remedy := "use a concrete type"
+	if hasMethod(t, "Read") || hasMethod(t, "Write") {
+		remedy = "to stream bytes, take an io.Reader or return an iter.Seq2[[]byte, error]"
+	}
+	return fmt.Errorf("the interface %s cannot be decoded; %s", describe(t), remedy)
+}
+
+// decodesItself reports whether the methods of t decide its encoding, so that its structure does not matter.
+func decodesItself(t types.Type) bool {
+	methods := []string{"UnmarshalJSON", "UnmarshalJSONFrom", "UnmarshalText", "UnmarshalCBOR", "UnmarshalBinary", "ProtoReflect"}
+	return !types.IsInterface(t) && slices.ContainsFunc(methods, func(name string) bool { return hasMethod(t, name) })
+}
+
+func hasMethod(t types.Type, name string) bool {
+	found, _, _ := types.LookupFieldOrMethod(t, true, nil, name)
+	_, ok := found.(*types.Func)
+	return ok
+}
+
+// A field is a field of a struct, with its tag.
+type field struct {
+	*types.Var
+	tag reflect.StructTag
+}
+
+// tagName returns the key that the field's json tag gives it, or "".
+func (f field) tagName() string {
+	name, _, _ := strings.Cut(f.tag.Get("json"), ",")
+	return name
+}
+
+// encodedFields returns the fields that encoding/json sends, with those of embedded structs in their place. s may be nil.
+// outer holds the structs that embed s.
+func encodedFields(s *types.Struct, outer ...*types.Struct) (fields []field) {
+	if s == nil || slices.Contains(outer, s) {
+		return nil
+	}
+	for i := range s.NumFields() {
+		f := field{s.Field(i), reflect.StructTag(s.Tag(i))}
+		embedsStruct := f.Embedded() && structOf(f.Type()) != nil
+		switch {
+		case f.tag.Get("json") == "-":
+		case embedsStruct && f.tagName() == "":
+			fields = append(fields, encodedFields(structOf(f.Type()), append(outer, s)...)...)
+		case embedsStruct || f.Exported():
+			fields = append(fields, f)
+		}
+	}
+	return fields
+}
+
+// fieldKeys returns the keys of a struct's encoded fields, or nil if t is no struct.
+func fieldKeys(t types.Type) (keys []string) {
+	for _, f := range encodedFields(structOf(t)) {
+		keys = append(keys, cmp.Or(f.tagName(), f.Name()))
+		for option := range strings.SplitSeq(f.tag.Get("protobuf"), ",") {
+			if camelCase, ok := strings.CutPrefix(option, "json="); ok { // a message's field has two keys
+				keys = append(keys, camelCase)
+			}
+		}
+	}
+	return keys
+}
+
+// structOf returns the struct that t is or points to, or nil.
+func structOf(t types.Type) *types.Struct {
+	if pointer, ok := t.Underlying().(*types.Pointer); ok {
+		t = pointer.Elem()
+	}
+	s, _ := t.Underlying().(*types.Struct)
+	return s
+}
