@@ -40,7 +40,7 @@ func (*certCommand) Help() string {
 
   mpreg cert >> .env
 
-For another machine, pass its names: "mpreg cert db1.example.com 10.0.0.5" writes db1.example.com.pem and db1.example.com-key.pem. Copy both files and ca.pem to that machine. Keep ca-key.pem here; you need it to issue more certificates.
+For another machine, pass its names: "mpreg cert db1.example.com 10.0.0.5" writes db1.example.com.pem and db1.example.com-key.pem. Copy both files and ca.pem to that machine. Keep ca-key.pem here; you need it to issue more certificates. A host name that is not ASCII is written as DNS has it, such as xn--bro-hoa for büro.
 
 Certificates are valid for 825 days. Run the same command again to renew one. Running nodes reload it without a restart.`
 }

@@ -22,10 +22,18 @@ type Interpreter struct {
 }
 
 // Root returns the absolute path of a file of the repository.
-func Root(elem ...string) string {
+func Root(elem ...string) string { return filepath.Join(root, filepath.Join(elem...)) }
+
+// root is made absolute before a test changes the directory, because in a binary that was cross-compiled for Windows,
+// the paths of the source have no drive.
+var root = func() string {
 	_, file, _, _ := runtime.Caller(0)
-	return filepath.Join(filepath.Dir(file), "..", "..", filepath.Join(elem...))
-}
+	dir, err := filepath.Abs(filepath.Join(filepath.Dir(file), "..", ".."))
+	if err != nil {
+		panic(err)
+	}
+	return dir
+}()
 
 // Command returns a command that is killed when ctx is done.
 func (i Interpreter) Command(ctx context.Context, args ...string) *exec.Cmd {

@@ -17,7 +17,7 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 	log := supervisingNode{&testkit.Journal{All: true}, t}
 	host := nodetest.Serve(t, mpreg.Config{}, mpreg.WithLogger(log.Logger()))
 	other := nodetest.Serve(t, mpreg.Config{Peers: []string{host.URL()}})
-	supervise(t, host, "head -c 1")
+	supervise(t, host, "wait")
 	url, token, _ := log.key()
 	w := testkit.DialWorker(t, url, showing(token))
 	w.Register(`{"fun":"f","locs":["shard=1"]},{"fun":"dropped"}`)

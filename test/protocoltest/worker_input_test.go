@@ -232,7 +232,7 @@ func TestSupervisedWorkerPassesInputOn(t *testing.T) {
 		}
 		return n, err
 	})
-	supervise(t, s, "head -c 1")
+	supervise(t, s, "wait")
 	url, token, _ := log.key()
 	w := cborPeer{testkit.DialWorker(t, url, showing(token))}
 	w.Register(inputOffers)

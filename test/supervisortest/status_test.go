@@ -126,7 +126,11 @@ func TestStatusOfMissingProgram(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "missing")
 	testkit.Must(t, p.server.Supervise(1, func() *exec.Cmd { return exec.CommandContext(context.Background(), program) }, "zone=a"))
 	w := p.awaitStatus("restarting", 0)
-	if w.Command != "missing" || strings.Join(w.Locs, ",") != "zone=a" || w.Crashes == 0 || w.LastExit != "fork/exec: no such file or directory" {
+	want := "fork/exec: no such file or directory"
+	if runtime.GOOS == "windows" {
+		want = exec.ErrNotFound.Error()
+	}
+	if w.Command != "missing" || strings.Join(w.Locs, ",") != "zone=a" || w.Crashes == 0 || w.LastExit != want {
 		t.Errorf("got %+v", w)
 	}
 }
