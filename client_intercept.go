@@ -16,6 +16,9 @@ import (
 //   - As a [CallOption], it applies to one client or view, of any kind. These interceptors run inside those that the
 //     client already has.
 //
+// In a call through FromContext, [Invocation.Headers] lacks the inherited headers, which the node adds afterwards unless
+// the call has its own of the same name. [InfoFromContext] returns them.
+//
 // Intercept calls each Interceptor once, so all clients with the same option share the interceptors' state. Giving a
 // client an option that it already has changes nothing.
 func Intercept(interceptors ...Interceptor) interface {
@@ -81,31 +84,40 @@ func (c *Client) chains() []*callChain {
 
 // mayIntercept reports whether an interceptor may see the next call of c.
 func (c *Client) mayIntercept() bool {
-	return c.core.intercepted || c.core.awaitsOptions() || len(c.chains()) > 0
+	return c.core.intercepted || c.core.lacksOptions() || len(c.chains()) > 0
 }
 
-// awaitsOptions reports whether the client belongs to the default server, and [Serve] has yet to pass it its options.
-func (core *clientCore) awaitsOptions() bool { return core.node != nil && !core.node.Configured() }
+// lacksOptions reports whether the client belongs to the default server, and [Serve] has yet to pass it its options.
+func (core *clientCore) lacksOptions() bool { return core.node != nil && !core.node.Configured() }
 
 // enterChains is the Invoker that follows the interceptors of [WithInterceptors].
 func (core *clientCore) enterChains(ctx context.Context, inv *Invocation) (Value, error) {
 	if inv.view == nil {
 		return Value{}, newInvocationError()
 	}
-	if core.awaitsOptions() {
-		if err := engine.AwaitServe(ctx, core.node, inv.waitsForRoute()); err != nil {
-			return Value{}, rpcerr.Export(err)
+	if core.lacksOptions() {
+		if err := core.awaitOptions(ctx, inv); err != nil {
+			return Value{}, err
 		}
 	}
 	return core.sendThrough(ctx, inv, inv.view.chains())
 }
 
-// waitsForRoute reports whether the client's options or a parsed request ask for [WaitForRoute].
-func (inv *Invocation) waitsForRoute() bool {
-	if inv.Request != nil && inv.Request.parsed != nil && inv.Request.parsed().WaitForRoute {
-		return true
+// awaitOptions returns nil once the node's interceptors are known. Only a call with [WaitForRoute] waits for that.
+// The call's own faults take precedence, as they do on a node that is serving.
+func (core *clientCore) awaitOptions(ctx context.Context, inv *Invocation) error {
+	wait := inv.view.call.wait
+	if inv.Request != nil {
+		request, _, err := inv.Request.encode(inv.view.codec(), inv.Locs, new(graphBuffer))
+		if err != nil {
+			return err
+		}
+		wait = wait || request.WaitForRoute
 	}
-	return inv.view.call.wait
+	if ctx.Err() != nil {
+		return exportError(rpcerr.FromContext(ctx, rpcerr.ExecutedNo))
+	}
+	return rpcerr.Export(engine.AwaitServe(ctx, core.node, wait))
 }
 
 // sendThrough passes inv to the first of the remaining chains, or sends it if none remains.

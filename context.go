@@ -95,8 +95,8 @@ func FromContext(ctx context.Context) *Client {
 // with the client of [Server.ClientFor], or in a background job with [Server.Client]. Code that calls through
 // FromContext, as the clients of mpreggen do, then acts for the right user both inside and outside functions.
 //
-// A function that is called with the context does not inherit c, even in the same process. A nil c undoes an earlier
-// NewContext.
+// A function that is called with the context does not inherit c, even in the same process. Nor do the HTTP handlers of
+// a node whose [Server.Serve] gets the context. A nil c undoes an earlier NewContext.
 func NewContext(ctx context.Context, c *Client) context.Context {
 	return redact.WithValue(ctx, invoke.ClientKey{}, c)
 }

@@ -427,3 +427,15 @@ func TestInvalidRegistrations(t *testing.T) {
 		}()
 	}
 }
+
+func TestConnUsesClientOfContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, service{unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+			return &pb.SimpleResponse{Username: "ada"}, nil
+		}})
+		ctx := mpreg.NewContext(t.Context(), c.Client())
+		if got, err := pb.NewTestServiceClient(mpreggrpc.Conn{}).UnaryCall(ctx, &pb.SimpleRequest{}); got.GetUsername() != "ada" {
+			t.Errorf("got %v, %v, want the handler's response", got, err)
+		}
+	})
+}

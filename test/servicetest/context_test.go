@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -33,10 +34,7 @@ func TestContextIsTheSameEverywhere(t *testing.T) {
 	server := nodetest.NewServer(t, mpreg.Config{}, mpreg.WithTracer(tracer))
 	testkit.Must(t, RegisterBilling(server, billingFunc(report)))
 	server.MustRegister("plain", report)
-	served := make(chan error)
-	go func() { served <- server.Serve(context.WithValue(t.Context(), key("node"), "node")) }()
-	t.Cleanup(func() { testkit.Must(t, <-served) })
-	testkit.Must(t, server.Ready(t.Context()))
+	serve(context.WithValue(t.Context(), key("node"), "node"), t, server)
 
 	const want = "<nil> node span true header true\n"
 	ctx := mpreg.ContextWithTrace(context.WithValue(t.Context(), key("caller"), "caller"), traceparent)
@@ -146,4 +144,30 @@ func BenchmarkCall(b *testing.B) {
 			b.ReportMetric(float64(took[0])/float64(took[2]), "time/bind-once")
 		})
 	}
+}
+
+func TestHandlerDoesNotInheritClientOfServe(t *testing.T) {
+	server := nodetest.NewServer(t, mpreg.Config{})
+	server.Handle("GET /careless", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, err := mpreg.FromContext(r.Context()).Call(r.Context(), "echo", 1)
+		w.WriteHeader(mpreg.HTTPStatus(err))
+	}))
+	serve(mpreg.NewContext(t.Context(), server.Client()), t, server)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http"+strings.TrimPrefix(server.URL(), "ws")+"/careless", nil)
+	testkit.Must(t, err)
+	request.Close = true
+	response, err := new(http.Client).Do(request)
+	testkit.Must(t, err)
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("got %s, want the error for a missing client", response.Status)
+	}
+}
+
+// serve runs a node with ctx, which must end with the test.
+func serve(ctx context.Context, t *testing.T, server *mpreg.Server) {
+	served := make(chan error)
+	go func() { served <- server.Serve(ctx) }()
+	t.Cleanup(func() { testkit.Must(t, <-served) })
+	testkit.Must(t, server.Ready(ctx))
 }
