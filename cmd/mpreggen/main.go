@@ -92,7 +92,11 @@ func generate(names []string, dir, prefix string) (map[string][]byte, error) {
 		}
 		paths = append(paths, path)
 	}
-	src, dst, err := load(dir, paths)
+	header, err := headerFor(dir)
+	if err != nil {
+		return nil, err
+	}
+	src, dst, err := load(dir, header, paths)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +105,7 @@ func generate(names []string, dir, prefix string) (map[string][]byte, error) {
 	for i, name := range names {
 		s, err := newService(src, dst, name, prefix)
 		if err == nil {
-			files[paths[i]], err = s.render()
+			files[paths[i]], err = s.render(header)
 		}
 		problems = append(problems, err)
 	}

@@ -104,7 +104,7 @@ func TestOutputCompiles(t *testing.T) {
 				Get(ctx context.Context, key Code) (T, error)
 			}`,
 		"b/v2/e.go": "package errors\ntype Code string",
-		"shop.go": `package shop
+		"shop.go": "//go:build !plan9\n\n" + `package shop
 			import (. "context"; a "example.com/shop/a/errors"; b "example.com/shop/b/v2")
 			var slices, mpreg, OrdersStatus int
 			type Ctx = Context
@@ -119,7 +119,7 @@ func TestOutputCompiles(t *testing.T) {
 	execute(t, 0, "Orders private")
 	execute(t, 0, "-dir remote -prefix orders Orders")
 	wantParts(t, readFile(t, "orders_mpreg.go"), "const OrdersStatusDef ", `"shop.Orders.Get"`, `Doc("Get says \"hello\".")`)
-	wantParts(t, readFile(t, "private_mpreg.go"), "func registerPrivate(")
+	wantParts(t, readFile(t, "private_mpreg.go"), "func registerPrivate(", "//go:build !plan9\n")
 	wantParts(t, readFile(t, "remote/orders_mpreg.go"), "package remote", "const OrdersStatus ", `"orders.Get"`)
 	if out, err := exec.CommandContext(t.Context(), "go", "build", "./...").CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)
@@ -133,7 +133,7 @@ func TestMethodsThatCannotBeRemote(t *testing.T) {
 		{"NoError(C) int", "add an error"},
 		{"Pair(C) (int, int, error)", "in a struct"},
 		{"Errors(C) (error, error)", "is an error"},
-		{"Callback(c C, f func()) error", "parameter f: func() cannot be sent"},
+		{"Callback(c C, f func()) error", "parameter f: the function type func() cannot be sent"},
 		{"Channel(C) (<-chan int, error)", "iter.Seq2[T, error]"},
 		{"Download(C) (io.Reader, error)", "to stream bytes"},
 		{"Streams(C, io.Reader, io.Reader) error", "only one input stream"},
@@ -182,4 +182,15 @@ func TestUnusableArguments(t *testing.T) {
 		wantParts(t, execute(t, exitFailure, line), want)
 	}
 	wantParts(t, execute(t, exitUsage, "Billing -dir x"), "flags before the names")
+}
+
+func TestOtherPackagesOutputIsKept(t *testing.T) {
+	testkit.Slow(t)
+	enterModule(t, map[string]string{"a/a.go": billingSource, "b/b.go": billingSource})
+	t.Chdir("a")
+	for range 2 {
+		execute(t, 0, "-dir ../remote Billing")
+	}
+	t.Chdir("../b")
+	wantParts(t, execute(t, exitFailure, "-dir ../remote Billing"), "an alias with another name")
 }

@@ -21,11 +21,12 @@ var serviceTemplate string
 
 // A service is what the template needs to know about an interface.
 type service struct {
-	Package   string
-	Imports   *imports
-	Interface string // as the generated file spells it
-	Prefix    string // of the functions' names
-	Methods   []*method
+	Package    string
+	Constraint string // the go:build line of the interface's file, if any
+	Imports    *imports
+	Interface  string // as the generated file spells it
+	Prefix     string // of the functions' names
+	Methods    []*method
 
 	Register, Registrar, Client string // the generated declarations
 	Mpreg, Errors, Slices       string // the packages that the template uses
@@ -50,7 +51,7 @@ func newService(src source, dst *destination, name, prefix string) (*service, er
 		return nil, fmt.Errorf("mpreggen: package %s declares no %s; for an interface of another package, "+
 			"declare an alias here, as in: type Billing = domain.Billing", src.Name, name)
 	}
-	s := &service{Package: dst.name, Prefix: cmp.Or(prefix, defaultPrefix(declared))}
+	s := &service{Package: dst.name, Constraint: src.buildConstraint(declared.Pos()), Prefix: cmp.Or(prefix, defaultPrefix(declared))}
 	if strings.HasPrefix(s.Prefix+".", "mpreg.") {
 		return nil, src.errorAt(declared, "the prefix %q is reserved for built-in functions; choose another with -prefix", s.Prefix)
 	}
@@ -68,7 +69,7 @@ func newService(src source, dst *destination, name, prefix string) (*service, er
 			problems = append(problems, src.errorAt(fn, "%s.%s: %w", name, fn.Name(), err))
 			continue
 		}
-		m.Doc = src.comment(fn)
+		m.Doc = src.comment(fn.Pos())
 		s.Methods = append(s.Methods, m)
 	}
 	return s, errors.Join(problems...)
@@ -181,8 +182,9 @@ func withNames(signature *types.Signature, names []string) *types.Signature {
 }
 
 // render returns the generated file.
-func (s *service) render() ([]byte, error) {
+func (s *service) render(header string) ([]byte, error) {
 	var text bytes.Buffer
+	text.WriteString(header + "\n\n")
 	if err := template.Must(template.New("service").Parse(serviceTemplate)).Execute(&text, s); err != nil {
 		return nil, err
 	}

@@ -31,8 +31,11 @@ func (seen valueChecker) check(t types.Type, isField bool) error {
 		if u.Info()&types.IsComplex != 0 || u.Kind() == types.Uintptr || u.Kind() == types.UnsafePointer {
 			return fmt.Errorf("%s cannot be sent; use integers, floats or a struct of them", describe(t))
 		}
-	case *types.Chan, *types.Signature:
-		return fmt.Errorf("%s cannot be sent; use plain data, or for a stream a parameter or result of type iter.Seq2[T, error]", describe(t))
+	case *types.Chan:
+		return fmt.Errorf("the channel %s cannot be sent; stream its items as an iter.Seq2[T, error]", describe(t))
+	case *types.Signature:
+		return fmt.Errorf("the function type %s cannot be sent; use a struct for options, "+
+			"and a parameter or result of type iter.Seq2[T, error] for a stream", describe(t))
 	case *types.Interface:
 		if !u.Empty() {
 			return interfaceError(t)
