@@ -198,6 +198,7 @@ func putAttachment(pointer string, buf []byte, at int, put func(pointer string, 
 	case err != nil:
 		return attachmentError("%q is not one valid CBOR item: %v", truncate(pointer), cmp.Or(errors.Unwrap(err), err))
 	}
+	data = cborext.KeepOrder(data)
 	if at > 0 && &data[0] == &buf[at] {
 		data = cborext.MarkAt(buf, at)
 	} else {
