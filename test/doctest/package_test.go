@@ -14,7 +14,7 @@ import (
 // The result imports only that installation.
 func installWheel(t *testing.T) testkit.Interpreter {
 	t.Helper()
-	python := testkit.CurrentPython(t, "pip", "setuptools", "mypy", "cbor2", "numpy", "pydantic", "pyarrow")
+	python := testkit.CurrentPython(t, "pip", "setuptools", "mypy", "cbor2", "numpy", "pydantic", "pyarrow", "fastapi", "httpx", "pytest")
 	source, wheels, site := t.TempDir(), t.TempDir(), t.TempDir()
 	testkit.Must(t, os.CopyFS(source, os.DirFS(testkit.Root("clients", "python")))) // a build writes into its source
 	pip := python.With("PYTHONPATH=", "PIP_NO_INDEX=1", "PIP_NO_DEPS=1", "PIP_NO_CACHE_DIR=1", "PIP_ROOT_USER_ACTION=ignore")

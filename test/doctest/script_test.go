@@ -34,6 +34,9 @@ var (
 	// result finds the output of a program in the comment after the statement.
 	result = regexp.MustCompile(`(?m)\S    (?:#|//) (.*)$`)
 
+	// moduleHeader finds the name under which other examples import a Python block.
+	moduleHeader = regexp.MustCompile(`^# (\w+\.py)\n`)
+
 	startsWorker = regexp.MustCompile(`\bserve\(|\.offer\(`)
 )
 
@@ -95,6 +98,9 @@ func writeExamples(t *testing.T, dir string, extensions map[string]string) (guid
 			for _, block := range fence.FindAllStringSubmatch(section.text, -1) {
 				if extension, ok := extensions[block[1]]; ok {
 					name := fmt.Sprint(strings.TrimSuffix(path.Base(d.name), ".md"), "_", len(g.examples)+1, extension)
+					if header := moduleHeader.FindStringSubmatch(block[2]); header != nil {
+						name = header[1]
+					}
 					e := example{section, block[2], filepath.Join(dir, strings.ReplaceAll(name, "-", "_"))}
 					testkit.Must(t, os.WriteFile(e.file, []byte(e.code), 0o600))
 					g.examples = append(g.examples, e)
@@ -128,6 +134,10 @@ func runExamples(t *testing.T, guides []guide, in testkit.Interpreter) {
 			}
 			awaitNode(t, url)
 			for _, e := range g.examples {
+				if strings.HasPrefix(filepath.Base(e.file), "test_") {
+					in.Run(t, "-m", "pytest", "-p", "no:cacheprovider", e.file)
+					continue
+				}
 				// A program that shows its output calls its own functions, and ends.
 				if startsWorker.MatchString(e.code) && !result.MatchString(e.code) {
 					e.startWorker(t, in, nodetest.Connect(t, url))

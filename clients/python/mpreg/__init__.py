@@ -33,7 +33,7 @@ from ._errors import (
     Busy,
     Error,
 )
-from ._function import function
+from ._function import declare, function
 from ._graph import Command, LeftOut, Results
 from ._input import Input, InputFile
 from ._serve import serve
@@ -73,6 +73,7 @@ __all__ = [
     "caller",
     "cluster",
     "current_call",
+    "declare",
     "function",
     "locs",
     "serve",

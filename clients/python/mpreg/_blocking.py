@@ -9,8 +9,8 @@ import functools
 import inspect
 import os
 import sys
-from collections.abc import Generator
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Generator
+from typing import TYPE_CHECKING, Any, overload
 
 from ._client import View, outcome
 from ._connection import Message
@@ -19,6 +19,7 @@ from ._exchange import Exchange
 from ._graph import Graph, Results
 from ._loops import POLL_INTERVAL, post, runs_here
 from ._streams import Interrupt, Stream
+from ._typed import Async, Function, P, R, Streaming
 from ._wakeup import Wakeup
 from ._window import Window
 
@@ -64,16 +65,33 @@ class BlockingCluster(View):
     Threads may share it, also those that run an event loop. A forked process opens a connection of its own.
     """
 
-    def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any: ...
+    @overload
+    def call(self, function: Streaming[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]: ...
+    @overload
+    def call(self, function: Async[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    @overload
+    def call(self, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    def call(self, function: Function, /, *args: Any, **kwargs: Any) -> Any:
         """Calls a function and returns its result, or raises Error. KeyboardInterrupt cancels the call.
 
+        function is a name, or a Python function to whose return annotation the result is converted.
         One positional argument can be an input stream: an iterator, an async iterable or a binary file.
         """
         request = BlockingRequest(self)
-        request._add_only(function, args, kwargs)
-        return request.run()[function]
+        name = request._add_only(function, args, kwargs)
+        return request.run()[name]
 
-    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> Generator[Any, None, None]:
+    @overload
+    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> Generator[Any, None, None]: ...
+    @overload
+    def stream(self, function: Streaming[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Generator[R, None, None]: ...
+    @overload
+    def stream(self, function: Async[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Generator[R, None, None]: ...
+    @overload
+    def stream(self, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> Generator[R, None, None]: ...
+    def stream(self, function: Function, /, *args: Any, **kwargs: Any) -> Generator[Any, None, None]:
         """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
         request = BlockingRequest(self)
         request._add_only(function, args, kwargs)
@@ -104,7 +122,7 @@ class BlockingRequest(Graph):
     def run(self) -> Results:
         """Executes the commands and returns their results, or raises the first Error."""
         (response,) = self._execute(None)
-        return Results._of(response)
+        return self._results(response)
 
     def stream(self) -> Generator[Any, None, None]:
         """Executes the commands, and yields the items of the one whose result no other command uses."""
@@ -122,6 +140,7 @@ class BlockingRequest(Graph):
             raise RuntimeError("a blocking call would block its own connection; await the async client here")
         inbox = _Inbox()
         window = Window() if interrupt else None
+        read_item = self._item_reader() if interrupt else None
         upload = self._upload(None)
         exchange = Exchange(self._message(), self._options, window, upload)
         exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
@@ -140,7 +159,7 @@ class BlockingRequest(Graph):
                 elif window:
                     item, size = value
                     window.hand_over()
-                    yield item
+                    yield read_item(item) if read_item else item
                     if grant := window.consume(size):
                         post(loop, exchange.acknowledge, grant)
             if interrupt:

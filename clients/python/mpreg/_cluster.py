@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
-from collections.abc import AsyncGenerator, Awaitable
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import TYPE_CHECKING, Any, overload
 
 from ._blocking import BlockingCluster
 from ._client import PinnedClient, View, abandon, outcome
@@ -17,6 +17,7 @@ from ._graph import Graph, Results
 from ._loops import TimeSlice, post
 from ._options import EventHandler, Options
 from ._streams import AsyncStream, Interrupt
+from ._typed import Async, Function, P, R, Streaming
 from ._window import Window
 
 if TYPE_CHECKING:
@@ -29,16 +30,33 @@ class Cluster(View):
     Any number of tasks, event loops and threads may share it.
     """
 
-    async def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any:
+    @overload
+    async def call(self, function: str, /, *args: Any, **kwargs: Any) -> Any: ...
+    @overload
+    async def call(self, function: Streaming[P, R], /, *args: P.args, **kwargs: P.kwargs) -> list[R]: ...
+    @overload
+    async def call(self, function: Async[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    @overload
+    async def call(self, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> R: ...
+    async def call(self, function: Function, /, *args: Any, **kwargs: Any) -> Any:
         """Calls a function and returns its result, or raises Error. Canceling the task cancels the call.
 
+        function is a name, or a Python function to whose return annotation the result is converted.
         One positional argument can be an input stream: an iterator, an async iterable or a binary file.
         """
         request = Request(self)
-        request._add_only(function, args, kwargs)
-        return (await request._execute())["r"][function]
+        name = request._add_only(function, args, kwargs)
+        return request._convert(name, (await request._execute())["r"][name])
 
-    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> AsyncGenerator[Any, None]:
+    @overload
+    def stream(self, function: str, /, *args: Any, **kwargs: Any) -> AsyncGenerator[Any, None]: ...
+    @overload
+    def stream(self, function: Streaming[P, R], /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[R, None]: ...
+    @overload
+    def stream(self, function: Async[P, R], /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[R, None]: ...
+    @overload
+    def stream(self, function: Callable[P, R], /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[R, None]: ...
+    def stream(self, function: Function, /, *args: Any, **kwargs: Any) -> AsyncGenerator[Any, None]:
         """Calls a function and yields its items as they arrive. Closing the generator cancels the call."""
         request = Request(self)
         request._add_only(function, args, kwargs)
@@ -77,7 +95,7 @@ class Request(Graph):
 
     async def run(self) -> Results:
         """Executes the commands and returns their results, or raises the first Error."""
-        return Results._of(await self._execute())
+        return self._results(await self._execute())
 
     def stream(self) -> AsyncGenerator[Any, None]:
         """Executes the commands, and yields the items of the one whose result no other command uses."""
@@ -86,6 +104,7 @@ class Request(Graph):
 
     async def _stream(self, interrupt: Interrupt) -> AsyncGenerator[Any, None]:
         window = Window()
+        read_item = self._item_reader()
         here = asyncio.get_running_loop()
         upload = self._upload(here)
         exchange = Exchange(self._message(), self._options, window, upload)
@@ -101,7 +120,7 @@ class Request(Graph):
             while (entry := await items.get()) is not response:
                 item, size = entry
                 window.hand_over()
-                yield item
+                yield read_item(item) if read_item else item
                 if grant := window.consume(size):
                     acknowledge(grant)
                 if not items.empty() and time_slice.used_up():

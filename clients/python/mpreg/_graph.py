@@ -4,22 +4,31 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import json
 import math
 import operator
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NoReturn, SupportsIndex, cast
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Generic, NoReturn, SupportsIndex, TypeVar, cast, overload
 
 from ._errors import Error, from_wire
 from ._options import Options, to_count, to_key, to_locs, to_seconds
+from ._typed import Async, Definition, Function, P, R, Streaming, definition_of
 from ._upload import Upload
-from ._values import Arguments, Reference, Source
+from ._values import Arguments, Reference, Source, json_form
+
+if TYPE_CHECKING:  # a default keeps the plain annotation Command valid, but typing has it only from Python 3.13
+    import typing_extensions
+
+    T_co = typing_extensions.TypeVar("T_co", covariant=True, default=Any)
+else:
+    T_co = TypeVar("T_co", covariant=True)
 
 _NAME_PREFIX = 200  # characters of a function's name; a command's name may have 256
 # Nodes that predate strict mode reject it, so only requests with one of these fields ask for it.
 _STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional", "input", "after"))
 
 
-class Command(Reference):
+class Command(Reference, Generic[T_co]):
     """A command of a request.
 
     As an argument of another command it stands for its result, and command["key"] or command[0] for a part of
@@ -60,7 +69,7 @@ class Command(Reference):
             raise TypeError("a command can map over only one list")
         return self._derive(self._path, ())
 
-    def after(self, *commands: Command) -> Command:
+    def after(self, *commands: Command) -> Command[T_co]:
         """Starts the command only when these have finished, or have used their fallbacks. It gets no data from them."""
         fields = self._own_fields()
         for command in commands:
@@ -71,17 +80,17 @@ class Command(Reference):
             fields["after"] = [*fields.get("after", ()), *(command.name for command in commands)]
         return self
 
-    def at(self, *locs: str) -> Command:
+    def at(self, *locs: str) -> Command[T_co]:
         """Runs the command where its function has these locs too."""
         self._own_fields()["locs"] += to_locs(locs)
         return self
 
-    def prefer(self, *locs: str) -> Command:
+    def prefer(self, *locs: str) -> Command[T_co]:
         """Runs the command on a node with these locs if one is available."""
         self._own_fields()["prefer"] = list(to_locs(locs))
         return self
 
-    def key(self, key: str | int | Command) -> Command:
+    def key(self, key: str | int | Command) -> Command[T_co]:
         """Runs commands with the same key on the same node. The key can be the result of another command."""
         fields = self._own_fields()
         if isinstance(key, Command):
@@ -159,16 +168,37 @@ class Graph:
         self._options = options
         self._identity = object()  # instead of self, so that a command does not keep all arguments alive
         self._commands: dict[str, dict[str, Any]] = {}
+        self._definitions: dict[str, Definition] = {}  # of the typed commands, by name
         self._returned: dict[str, None] = {}
         self._source: Source | None = None
 
-    def add(self, function: str, /, *args: Any, **kwargs: Any) -> Command:
+    @overload
+    def add(self, function: str, /, *args: Any, **kwargs: Any) -> Command: ...
+    @overload
+    def add(self, function: Streaming[P, R], /, *args: Any, **kwargs: Any) -> Command[list[R]]: ...
+    @overload
+    def add(self, function: Async[P, R], /, *args: Any, **kwargs: Any) -> Command[R]: ...
+    @overload
+    def add(self, function: Callable[P, R], /, *args: Any, **kwargs: Any) -> Command[R]: ...
+    def add(self, function: Function, /, *args: Any, **kwargs: Any) -> Command:
         """Adds a call of a function. Commands in the arguments stand for their results."""
-        return self._add((), function, Arguments(args, kwargs))
+        return self._add((), function, args, kwargs)
 
-    def add_at(self, locs: str | Iterable[str], function: str, /, *args: Any, **kwargs: Any) -> Command:
+    @overload
+    def add_at(self, locs: str | Iterable[str], function: str, /, *args: Any, **kwargs: Any) -> Command: ...
+    @overload
+    def add_at(
+        self, locs: str | Iterable[str], function: Streaming[P, R], /, *args: Any, **kwargs: Any
+    ) -> Command[list[R]]: ...
+    @overload
+    def add_at(self, locs: str | Iterable[str], function: Async[P, R], /, *args: Any, **kwargs: Any) -> Command[R]: ...
+    @overload
+    def add_at(
+        self, locs: str | Iterable[str], function: Callable[P, R], /, *args: Any, **kwargs: Any
+    ) -> Command[R]: ...
+    def add_at(self, locs: str | Iterable[str], function: Function, /, *args: Any, **kwargs: Any) -> Command:
         """Like add, but runs the command where its function has these locs."""
-        return self._add(to_locs(locs), function, Arguments(args, kwargs))
+        return self._add(to_locs(locs), function, args, kwargs)
 
     def returns(self, *commands: Command) -> None:
         """Asks for the results of these commands too. Results that no command uses are always returned."""
@@ -176,17 +206,25 @@ class Graph:
             _check_owner(command, self._identity)
             self._returned[command.name] = None
 
-    def _add_only(self, function: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
-        """Adds the only command of a request that runs once, which may therefore have an input stream."""
-        arguments = Arguments(args, kwargs, allow_input=True)
-        command = self._add((), function, arguments)
-        if arguments.source is not None:
-            self._source = arguments.source
-            command._own_fields()["input"] = arguments.source.position
+    def _add_only(self, function: Function, args: Sequence[Any], kwargs: Mapping[str, Any]) -> str:
+        """Adds the only command of a request that runs once, and so may have an input stream. It returns its name."""
+        command = self._add((), function, args, kwargs, allow_input=True)
+        fields = command._own_fields()
+        self._source = fields["arguments"].source
+        if self._source is not None:
+            fields["input"] = self._source.position
+        return command.name
 
-    def _add(self, locs: tuple[str, ...], function: str, arguments: Arguments) -> Command:
+    def _add(
+        self, locs: tuple[str, ...], function: Function, args: Sequence[Any], kwargs: Mapping[str, Any],
+        allow_input: bool = False,
+    ) -> Command:  # fmt: skip
         if not isinstance(function, str):
-            raise TypeError(f"the function must be given by its name, not as {type(function).__name__}")
+            definition = definition_of(function)
+            command = self._add(locs, definition.name, *definition.arguments(args, kwargs), allow_input)
+            self._definitions[command.name] = definition
+            return command
+        arguments = Arguments(args, kwargs, allow_input)
         name, number = function, len(self._commands)
         while name in self._commands:
             name, number = f"{function[:_NAME_PREFIX]} {number}", number + 1
@@ -202,6 +240,38 @@ class Graph:
         command = Command(name)
         command._owner, command._fields = self._identity, fields
         return command
+
+    def _results(self, response: Mapping[str, Any]) -> Results:
+        """Returns the results of a response, converted for the typed commands. It raises Error if one does not fit."""
+        results = Results._of(response)
+        if self._definitions:
+            results._unconverted = {name: results[name] for name in self._definitions if name in results}
+            partial = {entry.name for entry in results.left_out}
+            for name, value in results._unconverted.items():
+                results[name] = self._convert(name, value, name in partial)
+        return results
+
+    def _convert(self, name: str, value: Any, partial: bool = False) -> Any:
+        """Converts the result of a command. A partial one may hold the fallback, which need not fit the annotation."""
+        definition = self._definitions.get(name)
+        if definition is None:
+            return value
+        fields = self._commands[name]
+        optional = fields.get("optional") if partial else None
+
+        def convert(result: Any) -> Any:
+            if optional and _same_json(result, optional["fallback"]):
+                return optional["fallback"]
+            return definition.read_result(result)
+
+        fans_out = "at_each" in fields or "for_each" in fields
+        return list(map(convert, value)) if fans_out and isinstance(value, list) else convert(value)
+
+    def _item_reader(self) -> Callable[[Any], Any] | None:
+        """Returns the conversion for the items of the command that no other uses, if that is typed."""
+        used = {source[0] for fields in self._commands.values() for source in fields.get("refs", {}).values()}
+        used.update(name for fields in self._commands.values() for name in fields.get("after", ()))
+        return next((definition.read_item for name, definition in self._definitions.items() if name not in used), None)
 
     def _upload(self, caller: asyncio.AbstractEventLoop | None) -> Upload | None:
         return None if self._source is None else Upload(self._source.value, caller)
@@ -220,6 +290,13 @@ class Graph:
         return message
 
 
+def _same_json(first: Any, second: Any) -> bool:
+    try:
+        return bool(json.loads(json_form(first, "")) == json.loads(json_form(second, "")))
+    except ValueError:  # NaN has no JSON form
+        return False
+
+
 @dataclasses.dataclass(frozen=True)
 class LeftOut:
     """An optional command or element that failed, or a shard that is missing."""
@@ -236,6 +313,7 @@ class Results(dict[str, Any]):
     """What a partial answer lacks, in order of failure."""
 
     _shards: Mapping[str, list[str]] | None = None
+    _unconverted: Mapping[str, Any] | None = None  # of the typed commands, in which parts are selected
 
     @classmethod
     def _of(cls, response: Mapping[str, Any]) -> Results:
@@ -247,10 +325,16 @@ class Results(dict[str, Any]):
         ]
         return results
 
+    @overload
+    def __getitem__(self, command: Command[R]) -> R: ...
+    @overload
+    def __getitem__(self, command: str) -> Any: ...
     def __getitem__(self, command: Command | str) -> Any:
         value = super().__getitem__(_name(command))
         if not isinstance(command, Command):
             return value
+        if self._unconverted and (command._path or command._item):
+            value = self._unconverted.get(command.name, value)
         try:
             value = _select(value, command._path)
             return [_select(element, command._item) for element in value or ()] if command._item else value

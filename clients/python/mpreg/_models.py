@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import importlib
+import sys
 from collections.abc import Mapping
 from typing import Any
+
+from . import _serializers, _validators
 
 
 def _package(cls: type) -> str | None:
@@ -16,23 +20,62 @@ def _package(cls: type) -> str | None:
     return None
 
 
+@functools.lru_cache(maxsize=4096)
 def is_model(cls: type) -> bool:
-    return _package(cls) is not None
+    """Reports whether pydantic reads and writes a class. Most of its dataclasses are treated like any other."""
+    return _package(cls) is not None or ("__pydantic_validator__" in vars(cls) and _is_customized(cls))
+
+
+def _is_customized(cls: Any) -> bool:
+    """Reports whether a pydantic dataclass declares more than its constructor applies."""
+    if not hasattr(cls, "__dataclass_fields__"):
+        return False
+    if not getattr(cls, "__pydantic_complete__", True):  # its declarations are not known yet
+        return True
+    if any(f.serialization_alias or f.validation_alias or f.exclude for f in _field_infos(cls).values()):
+        return True
+    forms = _serializers.forms_of(cls)
+    return any(form > _serializers.Form.NESTED for _, form in [("", forms.whole), *forms.fields.values()])
+
+
+def _is_version_2(cls: type) -> bool:
+    return hasattr(cls, "__pydantic_validator__")
+
+
+def _field_infos(cls: Any) -> Any:
+    """Returns the fields of a class of pydantic 2."""
+    return cls.model_fields if hasattr(cls, "model_fields") else getattr(cls, "__pydantic_fields__", {})
+
+
+def _config(cls: Any) -> Any:
+    return getattr(cls, "model_config", None) or getattr(cls, "__pydantic_config__", {})
 
 
 def dump(model: Any) -> Any:
     """Returns the fields of a model under their serialization aliases."""
-    if hasattr(model, "model_dump"):
+    if _is_version_2(type(model)):
+        return _serializers.dump(model)
+    if hasattr(model, "model_dump"):  # as SQLModel adds to pydantic 1
         return model.model_dump(by_alias=True)
     values = model.dict(by_alias=True)
     return values["__root__"] if is_root_model(model) else values
 
 
+def is_pydantic_value(value: Any) -> bool:
+    """Reports whether a value's class tells pydantic 2 how to write it, so that an annotation may have produced it."""
+    return hasattr(type(value), "__get_pydantic_core_schema__") and "pydantic_core" in sys.modules
+
+
 def dump_field(model: Any, value: Any) -> Any:
-    """Returns pydantic's JSON form of a value that mpreg has no form for, such as a URL or a timedelta."""
+    """Returns pydantic's JSON form of a value that mpreg has no form for, such as a URL or a timedelta.
+
+    model holds the value. It may be None if is_pydantic_value is true.
+    """
     if hasattr(value, "get_secret_value"):  # pydantic would replace it with asterisks
         raise TypeError("a secret")
-    if hasattr(model, "model_dump"):
+    if model is None:
+        return _validators.adapter_of_class(value.__class__).dump_python(value, mode="json")
+    if _is_version_2(type(model)):
         return importlib.import_module("pydantic_core").to_jsonable_python(value)
     return importlib.import_module(f"{_package(type(model))}.json").pydantic_encoder(value)
 
@@ -46,7 +89,7 @@ def holds_file(value: Any) -> bool:
     """Reports whether a model has a file among its values, at any depth."""
     if isinstance(value, Mapping):
         return any(map(holds_file, value.values()))
-    if isinstance(value, list | tuple | set | frozenset) or is_model(type(value)):  # a model yields its fields
+    if isinstance(value, list | tuple | set | frozenset) or _package(type(value)):  # a model yields its fields
         return any(map(holds_file, value))
     if dataclasses.is_dataclass(value):
         return any(holds_file(getattr(value, field.name, None)) for field in dataclasses.fields(value))
@@ -54,13 +97,24 @@ def holds_file(value: Any) -> bool:
 
 
 def validate(cls: Any, value: Any) -> Any:
-    return cls.model_validate(value) if hasattr(cls, "model_validate") else cls.parse_obj(value)
+    try:
+        if not _is_version_2(cls):
+            return cls.model_validate(value) if hasattr(cls, "model_validate") else cls.parse_obj(value)
+        if dataclasses.is_dataclass(cls):
+            core = vars(cls)["__pydantic_validator__"]
+            return _validators.validate(core.validate_python, core.validate_json, value)
+        # The JSON mode would bypass the checks of a class that overrides model_validate.
+        if cls.model_validate.__module__ != "pydantic.main":
+            return cls.model_validate(value)
+        return _validators.validate(cls.model_validate, cls.model_validate_json, value)
+    except ValueError as error:
+        raise _validators.summarized(error) from None
 
 
 def fields(cls: Any) -> dict[str, tuple[Any, bool]]:
     """Returns the annotation of each field and whether it is required, by the name that it has in a message."""
-    if hasattr(cls, "model_fields"):
-        return {_sent_as(name, f): (f.annotation, f.is_required()) for name, f in cls.model_fields.items()}
+    if _is_version_2(cls):
+        return {_sent_as(name, f): (f.annotation, f.is_required()) for name, f in _field_infos(cls).items()}
     return {f.alias: (getattr(f, "annotation", f.outer_type_), f.required is True) for f in cls.__fields__.values()}
 
 
@@ -70,12 +124,20 @@ def _sent_as(name: str, field: Any) -> str:
 
 def aliases(cls: Any) -> dict[str, list[str]]:
     """Returns the names that validation reads, for each field that is sent under a name that it does not read."""
-    by_alias = getattr(cls, "model_config", {}).get("validate_by_alias", True)
+    by_alias = _config(cls).get("validate_by_alias", True)
     read = {}
-    for name, field in getattr(cls, "model_fields", {}).items():
+    for name, field in _field_infos(cls).items():
         alias = (by_alias and field.validation_alias) or name
         read[_sent_as(name, field)] = [c for c in getattr(alias, "choices", [alias]) if isinstance(c, str)]
     return {sent: names for sent, names in read.items() if names and not any(sent in other for other in read.values())}
+
+
+def fields_with_own_form(cls: Any) -> set[str]:
+    """Returns the fields whose JSON form the class both writes and reads, so that their text need not be base64."""
+    if not (_is_version_2(cls) and getattr(cls, "__pydantic_complete__", True)):
+        return set()
+    forms = _serializers.forms_of(cls)
+    return {key for name, (key, _) in forms.fields.items() if name in forms.parsed}
 
 
 def computed_fields(cls: Any) -> list[str]:

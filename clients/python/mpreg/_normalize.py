@@ -126,20 +126,20 @@ class Normalizer:
             raise ValueError(f"cannot send {self._position()}: Decimal('{value}') is not a finite number")
         if isinstance(value, _KEYS):
             return value
-        if isinstance(value, pathlib.PurePath):
+        if isinstance(value, pathlib.PurePath) or type(value).__module__ == "ipaddress":
             return str(value)
-        if dataclasses.is_dataclass(value) and not isinstance(value, type):
-            return {f.name: self._part(f.name, getattr(value, f.name)) for f in dataclasses.fields(value)}
-        if _models.is_model(type(value)):
+        if _models.is_model(value.__class__):
             outer, self._model = self._model, value
             fields = self._value(_models.dump(value))
             self._model = outer
             return fields
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            return {f.name: self._part(f.name, getattr(value, f.name)) for f in dataclasses.fields(value)}
         hint = _INPUT_HINT if is_source(value) else ""
         unsupported = TypeError(
             f"cannot send {self._position()}: the type {type(value).__name__} is not supported{hint}"
         )
-        if self._model is None:
+        if self._model is None and not _models.is_pydantic_value(value):
             raise unsupported
         if isinstance(value, Iterator) and _models.is_dumped_iterator(value):
             if _models.holds_file(self._model):

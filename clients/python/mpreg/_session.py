@@ -182,4 +182,4 @@ def _batches(offers: list[dict[str, Any]]) -> list[list[dict[str, Any]]]:
             total = 0
         batches[-1].append(offer)
         total += size
-    return batches
+    return batches if offers else []  # a node rejects an empty HELLO

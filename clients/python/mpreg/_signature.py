@@ -9,12 +9,14 @@ import json
 import sys
 from collections.abc import Callable, Iterator
 from inspect import Parameter
-from typing import Any
+from typing import Annotated, Any
 
-from ._annotations import Translator
+from ._annotations import Translator, Usage
+from ._errors import log
 from ._input import Items
 from ._input_parameter import InputParameter
 from ._types import ANY, NONE, Mismatch, Schema, Type
+from ._validators import is_field
 from ._values import json_form
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
@@ -59,21 +61,34 @@ def _inspect(run: Callable[..., Any], follow_wrapped: bool) -> inspect.Signature
         return _UNKNOWN
 
 
-class Signature:
-    """The parameters and result of a function."""
+def annotated_signature(run: Callable[..., Any]) -> inspect.Signature:
+    """Returns the signature of a callable, or of the function to which it forwards all arguments."""
+    own = _inspect(run, follow_wrapped=False)
+    forwards = any(p.kind is Parameter.VAR_POSITIONAL for p in own.parameters.values())
+    return _inspect(run, follow_wrapped=True) if forwards else own
 
-    def __init__(self, run: Callable[..., Any], strict: bool) -> None:
-        own = _inspect(run, follow_wrapped=False)
-        forwards = any(p.kind is Parameter.VAR_POSITIONAL for p in own.parameters.values())
-        self._declared = _inspect(run, follow_wrapped=True) if forwards else own
+
+def translator_of(run: Callable[..., Any], for_results: bool = False) -> Translator:
+    """Returns the translator for the annotations of a callable's arguments, or of its results in typed calls."""
+    chain = list(layers(run))
+    module = getattr(sys.modules.get(getattr(chain[-1], "__module__", "")), "__dict__", {})
+    validates_itself = any(hasattr(layer, "raw_function") for layer in chain)  # with pydantic.validate_call
+    usage = Usage(in_result=for_results, in_pydantic=validates_itself and not for_results)
+    return Translator(getattr(chain[-1], "__globals__", module), usage)
+
+
+class Signature:
+    """The parameters and result of a function. name is for the log."""
+
+    def __init__(self, run: Callable[..., Any], strict: bool, name: str = "") -> None:
+        self._name = name
+        self._declared = annotated_signature(run)
         # A decorator may add or remove arguments, so only its own parameters can rule out a call.
-        self._enforced = self._declared if strict else own
+        self._enforced = self._declared if strict else _inspect(run, follow_wrapped=False)
         self._strict = strict
 
-        chain = list(layers(run))
-        module = getattr(sys.modules.get(getattr(chain[-1], "__module__", "")), "__dict__", {})
-        self._translator = Translator(getattr(chain[-1], "__globals__", module))
-        self._stream = any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in chain)
+        self._translator = translator_of(run)
+        self._stream = any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in layers(run))
 
         self._parameters = parameters = list(self._declared.parameters.values())
         self._types = {p.name: self._type(p) for p in parameters}
@@ -89,11 +104,36 @@ class Signature:
             sum(p.default is p.empty for p in self._positional),
             sys.maxsize if self._more_args else len(self._positional) + 1,
         )
-        self._converts = any(kind is not ANY for kind in self._types.values())
+        self._converts = not all(kind.accepts_all for kind in self._types.values())
         self.binary = any(kind.binary for kind in self._types.values())
 
+        result = self._declared.return_annotation
+        self.write_item = self._translator.writer(self._translator.item_annotation(result))
+        self.write_result = None if self._stream else self._translator.writer(result)
+        # A parameter's entry is removed once it has logged a mismatch.
+        self._reporters = {name: functools.partial(self._log_mismatch, name) for name in self._types}
+        if strict:
+            self._log_unchecked()
+
     def _type(self, parameter: Parameter) -> Type:
-        return ANY if parameter.annotation is parameter.empty else self._translator.translate(parameter.annotation)
+        annotation = parameter.annotation
+        if is_field(parameter.default) and annotation is not parameter.empty:  # as in "n: int = Field(le=9)"
+            annotation = Annotated[annotation, parameter.default]
+        return self._translator.translate(annotation)
+
+    def _log_unchecked(self) -> None:
+        for parameter, kind in self._types.items():
+            if kind.unchecked:
+                message = "mpreg: function %r is strict, but cannot check %s in its parameter %r; validate it yourself"
+                log.warning(message, self._name, ", ".join(kind.unchecked), parameter)
+
+    def _log_mismatch(self, parameter: str, mismatch: Mismatch) -> None:
+        if self._reporters.pop(parameter, None):
+            log.warning(
+                "mpreg: function %r got an argument for %r that does not fit%s: %.500s. It is passed on anyway; "
+                "set strict=True to reject it (logged once for each parameter)",
+                self._name, parameter, f" at {mismatch.path!r:.100}" if mismatch.path else "", mismatch.reason,
+            )  # fmt: skip
 
     def _find_input(self) -> InputParameter | None:
         found = None
@@ -117,10 +157,10 @@ class Signature:
         position = self.input.position
         parameter = self._parameters[position]
         if position < len(args):
-            items = streamed or self._apply(parameter, args[position], True, "argument", position)
+            items = streamed or self._apply(parameter, args[position], "argument", position)
             args[position] = self.input.open(items, loop)
         elif parameter.name in kwargs and parameter.name in self._named:
-            items = self._apply(parameter, kwargs[parameter.name], True, "keyword", parameter.name)
+            items = self._apply(parameter, kwargs[parameter.name], "keyword", parameter.name)
             kwargs[parameter.name] = self.input.open(items, loop)
 
     def bind(self, args: list[Any], kwargs: dict[str, Any]) -> tuple[list[Any], dict[str, Any]]:
@@ -155,11 +195,13 @@ class Signature:
             return value
         if self.input is not None and parameter is self._parameters[self.input.position]:
             return value
-        return self._apply(parameter, value, self._strict, detail, position)
+        if not self._strict:
+            return self._types[parameter.name].attempt(value, self._reporters.get(parameter.name))
+        return self._apply(parameter, value, detail, position)
 
-    def _apply(self, parameter: Parameter, value: Any, strict: bool, detail: str, position: int | str) -> Any:
+    def _apply(self, parameter: Parameter, value: Any, detail: str, position: int | str) -> Any:
         try:
-            return self._types[parameter.name].apply(value, strict)
+            return self._types[parameter.name].apply(value, strict=True)
         except Mismatch as mismatch:
             place = f"args[{position}]" if isinstance(position, int) else f"kwargs.{position}"
             raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **{detail: position}) from None
@@ -189,7 +231,7 @@ class Signature:
         schema = self._types[parameter.name].schema
         if parameter.default is parameter.empty:
             return schema
-        text = _published(parameter.default)
+        text = published(parameter.default)
         if text is None and schema and parameter.kind is parameter.KEYWORD_ONLY:
             return schema  # null would contradict its type, and only a positional one needs a default to be optional
         return schema | {"default": json.loads(text or "null")}
@@ -209,7 +251,7 @@ class Signature:
         return str(self._declared.replace(parameters=parameters, return_annotation=result))
 
 
-def _published(default: Any) -> str | None:
+def published(default: Any) -> str | None:
     """Returns the JSON form of a default value, unless it has none or is long."""
     try:
         text = json_form(default, "")
@@ -234,5 +276,5 @@ def _annotation_text(annotation: Any) -> Any:
 
 def _default_text(default: Any) -> Any:
     """Hides the repr of an arbitrary object, which may be huge or differ between processes."""
-    simple = type(default) in (type(None), bool, int, float, str) and _published(default)
+    simple = type(default) in (type(None), bool, int, float, str) and published(default)
     return default if simple or default is Parameter.empty else _Source("...")

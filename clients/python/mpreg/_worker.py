@@ -46,7 +46,7 @@ class Worker:
         self.threads: concurrent.futures.Executor = self._shared_pool
         self._cluster_id = to_text("cluster_id", cluster_id) or os.environ.get("MPREG_CLUSTER_ID", "")
         self._registrations: dict[str, list[Registration]] = {}
-        for declaration in sorted(declarations(functions or None), key=lambda d: len(d.locs)):
+        for declaration in sorted(declarations(functions), key=lambda d: len(d.locs)):
             self._registrations.setdefault(declaration.name, []).append(Registration(declaration))
         # Each function has its own threads, so that it cannot stall the others. A program that has lowered THREADS
         # or replaced self.threads may depend on one limit for all functions.
@@ -57,7 +57,7 @@ class Worker:
         self._leaving, self._stopped = asyncio.Event(), asyncio.Event()
         self._stopped.set()
         self._retire = False
-        self._follows_definitions = not functions
+        self._follows_definitions = functions is None
 
     async def serve(self) -> None:
         """Serves until leave is called, and reconnects whenever necessary. It raises Error if retrying cannot help.

@@ -1,0 +1,147 @@
+"""Lets pydantic validate what is declared in its terms. It imports pydantic only for such an annotation."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import importlib
+from collections.abc import Callable, Iterable
+from typing import Annotated, Any
+
+from . import _serializers
+
+Validator = Callable[[Any], Any]
+
+_MAX_REASONS = 5  # invalid fields that an error names
+
+
+@dataclasses.dataclass(frozen=True)
+class Compiled:
+    """What pydantic has made of an annotation."""
+
+    validate: Validator
+    write: Callable[[Any], Any] | None = None  # returns a value in its declared form, if the annotation has one
+    parses: bool = False  # validate reads that form, so that text need not be base64
+
+
+def has_rules(marked: Any) -> bool:
+    """Reports whether a class, or an item of Annotated, tells pydantic how to validate or serialize."""
+    if hasattr(marked, "__get_pydantic_core_schema__") or hasattr(marked, "__get_validators__"):
+        return True
+    return not isinstance(marked, type) and _inherits(marked, "BaseMetadata", "GroupedMetadata", "PydanticMetadata")
+
+
+def is_field(value: Any) -> bool:
+    """Reports whether a value is the result of pydantic.Field."""
+    return _inherits(value, "FieldInfo")
+
+
+def _inherits(value: Any, *names: str) -> bool:
+    packages = ("pydantic.", "annotated_types")
+    return any(base.__name__ in names and base.__module__.startswith(packages) for base in type(value).__mro__)
+
+
+def rules(metadata: Iterable[Any]) -> list[Any]:
+    """Returns what affects values among the items of Annotated, without descriptions and the like."""
+    found = []
+    for item in metadata:
+        if not is_field(item):
+            found += [item] if has_rules(item) else []
+        elif hasattr(item, "get_constraints"):  # pydantic 1
+            found += [item] if item.get_constraints() else []
+        else:
+            found += item.metadata
+            if item.discriminator:
+                found.append(importlib.import_module("pydantic").Field(discriminator=item.discriminator))
+    return found
+
+
+def _adapter(annotation: Any, bytes_as: str) -> Any:
+    """Returns pydantic 2's adapter for tuple[annotation]. It takes no settings for a dataclass that is not nested."""
+    config = {"arbitrary_types_allowed": True, "ser_json_bytes": bytes_as}
+    result = importlib.import_module("pydantic").TypeAdapter(tuple[annotation], config=config)
+    if not getattr(result, "pydantic_complete", True):
+        raise NameError("the annotation has a name that pydantic cannot resolve")
+    return result
+
+
+@functools.lru_cache(maxsize=4096)
+def adapter_of_class(cls: Any) -> Any:
+    return importlib.import_module("pydantic").TypeAdapter(cls)
+
+
+def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
+    """Compiles base with rules. It returns None if pydantic is missing or cannot apply them."""
+    annotation = Annotated[(base, *own_rules)] if own_rules else base
+    marked = own_rules or [base]
+    try:
+        pydantic = importlib.import_module("pydantic")
+        if all(map(_is_for_version_1, marked)):
+            return Compiled(_version_1_validator(pydantic, annotation))
+        adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
+        if _serializers.encodes_bytes(adapter):  # which would be encoded twice
+            adapter = _adapter(annotation, "utf8")
+    except Exception:  # building a schema runs the annotation's own code
+        return None
+    form, parses = _serializers.annotation_forms(adapter)
+    write = functools.partial(_serializers.dump_annotated, adapter, form) if form > form.NESTED else None
+    return Compiled(functools.partial(_validate_only_element, adapter.validator), write, parses)
+
+
+def _is_for_version_1(marked: Any) -> bool:
+    if hasattr(marked, "__get_pydantic_core_schema__"):
+        return False
+    return hasattr(marked, "get_constraints") or hasattr(marked, "__get_validators__")
+
+
+def _version_1_validator(pydantic: Any, annotation: Any) -> Validator:
+    if hasattr(pydantic, "TypeAdapter"):
+        pydantic = importlib.import_module("pydantic.v1")
+    holder = pydantic.create_model("Holder", value=(annotation, ...))
+
+    def check(value: Any) -> Any:
+        try:
+            return holder(value=value).value
+        except ValueError as error:
+            raise summarized(error, skip=1) from None
+
+    return check
+
+
+def _validate_only_element(core: Any, value: Any) -> Any:
+    try:
+        return validate(core.validate_python, core.validate_json, (value,))[0]
+    except ValueError as error:
+        raise summarized(error, skip=1) from None
+
+
+def validate(from_python: Validator, from_json: Validator, value: Any) -> Any:
+    """Validates a decoded value, and if that fails, its JSON text.
+
+    Only the first keeps bytes, arrays and decimals intact. But the outcome must not depend on the codec: a strict model
+    takes a time as text only from JSON, and a str takes a UUID only once JSON has made text of it.
+    """
+    try:
+        return from_python(value)
+    except Exception:  # a validator that expects text may raise anything
+        if not _survives_json(value):
+            raise
+    return from_json(importlib.import_module("pydantic_core").to_json(value))
+
+
+def _survives_json(value: Any) -> bool:
+    """Bytes and arrays do not, and a part that is already a model would be masked and validated again."""
+    if isinstance(value, dict):
+        return all(map(_survives_json, value.values()))
+    if isinstance(value, list | tuple | set | frozenset):
+        return all(map(_survives_json, value))
+    is_standard = type(value).__module__ in ("builtins", "datetime", "decimal", "uuid")
+    return is_standard and not isinstance(value, bytes | bytearray | memoryview)
+
+
+def summarized(error: ValueError, skip: int = 0) -> ValueError:
+    """Returns a ValidationError as one line that quotes no input. It omits the first skip steps of each path."""
+    if not (type(error).__module__.startswith("pydantic") and hasattr(error, "errors")):
+        return error
+    reasons = (f"{'.'.join(map(str, e['loc'][skip:]))}: {e['msg']}" for e in error.errors()[:_MAX_REASONS])
+    return ValueError("; ".join(reason.removeprefix(": ") for reason in reasons))

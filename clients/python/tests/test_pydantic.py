@@ -1,0 +1,138 @@
+"""Constraints, JSON forms and warnings. test/clienttest compares random annotations with pydantic itself."""
+
+import dataclasses
+import datetime
+import json
+import unittest
+from decimal import Decimal
+from typing import Annotated, Any
+
+from mpreg._normalize import Normalizer
+from mpreg._signature import ArgumentError, Signature
+from mpreg._values import json_form
+
+from .test_annotations import convert, numpy, pydantic
+
+
+def sent(value):
+    return json.loads(json_form(value, ""))
+
+
+class WarningTest(unittest.TestCase):
+    def test_mismatch_is_logged_once(self):
+        def total(prices: list[float]): ...
+
+        signature = Signature(total, False, "total")
+        with self.assertNoLogs("mpreg"):
+            signature.bind([[1, 2.5]], {})
+        with self.assertLogs("mpreg") as logs:
+            for _ in range(2):
+                self.assertEqual(repr(signature.bind([[1, None, None]], {})[0]), "[[1.0, None, None]]")
+        (line,) = logs.output
+        self.assertRegex(line, r"'total'.*'prices'.*\[1\].*want float, got NoneType")
+
+    def test_strict_names_what_it_cannot_check(self):
+        def hold(ttl: list[datetime.timedelta] | None, a, b: Any, c: Annotated[dict, "text"]): ...
+
+        with self.assertNoLogs("mpreg"):
+            Signature(hold, False, "hold")
+        with self.assertLogs("mpreg") as logs:
+            Signature(hold, True, "hold")
+        (line,) = logs.output
+        self.assertRegex(line, "'hold'.*timedelta.*'ttl'")
+
+
+@unittest.skipUnless(pydantic, "needs pydantic")
+class ConstraintTest(unittest.TestCase):
+    def test_strict_rejects(self):
+        for percent in Annotated[int, pydantic.Field(le=90)], pydantic.conint(le=90):
+            self.assertEqual(convert(list[percent], [90], strict=True), [90])
+            with self.assertRaisesRegex(ArgumentError, r"args\[0\]\[1\].*equal to 90"):
+                convert(list[percent], [90, 150], strict=True)
+
+    def test_field_as_default(self):
+        def discount(percent: int = pydantic.Field(le=90)): ...
+
+        self.assertRaises(ArgumentError, Signature(discount, True).bind, [150], {})
+
+    def test_without_strict_the_value_still_gets_its_type(self):
+        with self.assertLogs("mpreg") as logs:
+            self.assertEqual(repr(convert(Annotated[Decimal, pydantic.Field(gt=0)], -1.5)), "Decimal('-1.5')")
+        self.assertIn("greater than 0", logs.output[0])
+        self.assertNotIn("1.5", logs.output[0])
+
+
+@unittest.skipUnless(pydantic and pydantic.VERSION >= "2", "needs pydantic 2")
+class FormTest(unittest.TestCase):
+    def setUp(self):
+        self.masked = Annotated[str, pydantic.PlainSerializer(lambda _: "****", when_used="json")]
+        self.card = pydantic.create_model("Card", number=(self.masked, "1234"))
+
+    @unittest.skipUnless(numpy, "needs numpy")
+    def test_other_fields_stay_binary(self):
+        class Receipt(self.card, arbitrary_types_allowed=True):
+            data: bytes = b"\xff"
+            total: Decimal = Decimal("1.50")
+            array: numpy.ndarray = numpy.zeros(2)
+
+        got = Normalizer("").normalize(Receipt())
+        self.assertEqual(type(got.pop("array")).__name__, "Array")
+        self.assertEqual(got, {"number": "****", "data": b"\xff", "total": Decimal("1.50")})
+
+    def test_mask_applies_wherever_the_model_is(self):
+        card = self.card()
+
+        class Loose(pydantic.BaseModel, extra="allow"):
+            anything: Any = None
+            bare: dict | None = None
+
+        class Computed(pydantic.BaseModel):
+            @pydantic.computed_field
+            def used(self) -> type(card):
+                return card
+
+        class Whole(pydantic.BaseModel):
+            number: str = "1234"
+
+            @pydantic.model_serializer(when_used="json")
+            def mask(self):
+                return "****"
+
+        class Wrapped(pydantic.BaseModel):
+            inner: Annotated[self.card, pydantic.WrapSerializer(lambda value, write: [write(value)])] = card
+
+        @pydantic.dataclasses.dataclass
+        class Data:
+            number: self.masked = "1234"
+
+        for value in (
+            Loose(anything=[{"a": card}]), Loose(bare={1: card}), Loose(extra=card), Computed(), Whole(), Wrapped(),
+            Loose(anything=Whole()), Data(), pydantic.RootModel[list[self.masked]](["1234"]),
+            pydantic.RootModel[list[self.card]]([card]),
+        ):  # fmt: skip
+            with self.subTest(value):
+                self.assertEqual(sent(value), pydantic.TypeAdapter(type(value)).dump_python(value, mode="json"))
+                self.assertIn("****", str(sent(value)))
+
+    def test_validator_runs_once_with_validate_call(self):
+        @pydantic.validate_call
+        def double(n: Annotated[int, pydantic.AfterValidator(lambda n: 2 * n)]):
+            return n
+
+        self.assertEqual(double(*Signature(double, True).bind([1], {})[0]), 2)
+
+    def test_base64_bytes_are_encoded_once(self):
+        def echo(data: pydantic.Base64Bytes) -> pydantic.Base64Bytes: ...
+
+        model = pydantic.create_model("File", data=(pydantic.Base64Bytes, ...))
+        self.assertEqual(sent(Signature(echo, True).write_result(b"\xff")), "/w==")
+        self.assertEqual(convert(pydantic.Base64Bytes, "/w==", strict=True), b"\xff")
+        self.assertEqual(sent(convert(model, {"data": "/w=="}, strict=True)), {"data": "/w=="})
+
+    def test_dataclass_in_a_model_is_validated(self):
+        for other in bytes, str:
+            part = dataclasses.make_dataclass("Part", [("n", Annotated[int, pydantic.Field(le=9)]), ("other", other)])
+            model = pydantic.create_model("Whole", part=(part, ...))
+            self.assertEqual(convert(model, {"part": {"n": 9, "other": ""}}, strict=True).part, part(9, other()))
+            for n in 10, "x":
+                self.assertRaises(ArgumentError, convert, model, {"part": {"n": n, "other": ""}}, strict=True)
