@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-from collections.abc import Callable
+import decimal
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from . import _models, _types
@@ -35,7 +36,7 @@ class _Part:
 
     def as_type(self) -> Type:
         convert = self.prepare if self.kind.binary or self.kind.aliased else ANY.convert
-        return dataclasses.replace(self.kind, convert=convert, exact=frozenset(), unchecked=())
+        return dataclasses.replace(self.kind, convert=convert, exact=frozenset(), keeps_all=None, unchecked=())
 
 
 def _has_text(value: Any) -> bool:
@@ -64,7 +65,11 @@ def validated(base: Type, plain: Type, compiled: Compiled) -> Type:
 
     def convert(value: Any, strict: bool) -> Any:
         try:
-            return _validate(compiled.validate, part.complete, part.prepare(value))
+            # These depend on how the value was sent, which pydantic does not know.
+            if (type(value), plain.native) in ((bytes, (str,)), (float, (decimal.Decimal,))):
+                value = plain.convert(value, strict)
+            result = _validate(compiled.validate, part.complete, part.prepare(value))
+            return list(result) if isinstance(result, Iterator) else result  # as for an Iterable without rules
         except Exception as error:  # validators may raise anything
             plain.reject(value, error, strict)
             return plain.attempt(value)  # a value that breaks a rule still gets its type
@@ -77,10 +82,7 @@ def model(cls: Any, translate: Callable[[Any], Type]) -> Type:
     declared = _models.fields(cls)
     parsed = _models.fields_with_own_form(cls)
     parts = {name: _Part(translate(hint), name in parsed) for name, (hint, _) in declared.items()}
-
-    def validate(value: Any) -> Any:
-        return _models.validate(cls, value)
-
+    validate = _models.validator(cls)
     if _models.is_root_model(cls):
         (root,) = parts.values()
 

@@ -96,19 +96,21 @@ def holds_file(value: Any) -> bool:
     return callable(getattr(value, "read", None))
 
 
-def validate(cls: Any, value: Any) -> Any:
-    try:
-        if not _is_version_2(cls):
-            return cls.model_validate(value) if hasattr(cls, "model_validate") else cls.parse_obj(value)
-        if dataclasses.is_dataclass(cls):
-            core = vars(cls)["__pydantic_validator__"]
-            return _validators.validate(core.validate_python, core.validate_json, value)
-        # The JSON mode would bypass the checks of a class that overrides model_validate.
-        if cls.model_validate.__module__ != "pydantic.main":
-            return cls.model_validate(value)
-        return _validators.validate(cls.model_validate, cls.model_validate_json, value)
-    except ValueError as error:
-        raise _validators.summarized(error) from None
+def validator(cls: Any) -> _validators.Validator:
+    """Returns the function that builds a model from a decoded value."""
+    if hasattr(cls, "__dataclass_fields__") and not _package(cls):
+        core = cls.__pydantic_validator__
+        return functools.partial(_validators.validate, core.validate_python, core.validate_json)
+    from_python: _validators.Validator = cls.model_validate if hasattr(cls, "model_validate") else cls.parse_obj
+    # The JSON mode would bypass the checks of a class that overrides model_validate.
+    if not _is_version_2(cls) or from_python.__module__ != "pydantic.main":
+        return from_python
+    return functools.partial(_validators.validate, from_python, cls.model_validate_json)
+
+
+def constructor_validates(cls: Any) -> bool:
+    """Reports whether a dataclass is pydantic's."""
+    return "__pydantic_validator__" in vars(cls) or bool(getattr(cls, "__pydantic_run_validation__", False))
 
 
 def fields(cls: Any) -> dict[str, tuple[Any, bool]]:

@@ -6,6 +6,7 @@ dumped in Python mode, and only the parts with a declared form are replaced by w
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import enum
 import functools
@@ -15,7 +16,10 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+from ._errors import log
+
 _UNKNOWN = "\0unknown to pydantic"  # stands in JSON mode for a value such as an array
+_SCALARS = frozenset({type(None), bool, int, float, str})
 _NOT_SCHEMAS = ("metadata", "default", "serialization", "config", "expected", "members", "json_schema_input_schema")
 
 
@@ -24,8 +28,9 @@ class Form(enum.IntEnum):
 
     DEFAULT = 0
     NESTED = 1  # nothing itself, but a value may hold models
-    POSSIBLE = 2  # a serializer for both modes, whose result may depend on the mode
-    DECLARED = 3
+    COMPUTED = 2  # a serializer that cannot tell the modes apart, but may return models
+    POSSIBLE = 3  # a serializer for both modes, whose result may depend on the mode
+    DECLARED = 4
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,14 +44,34 @@ class Forms:
 
 def dump(model: Any) -> Any:
     """Returns a model or a pydantic dataclass as it is sent."""
-    return _apply_nested(model, _dump(model))
+    method = getattr(type(model), "model_dump", None)
+    if method is None or method.__module__ == "pydantic.main":
+        return _apply_model(model, _dump(model))
+    own = model.model_dump(by_alias=True)
+    forms = forms_of(model.__class__)
+    if not (forms.whole or forms.fields):
+        return own
+    return _keep_changes(own, _dump(model), _apply_model(model, _dump(model)))
+
+
+def _keep_changes(own: Any, default: Any, declared: Any) -> Any:
+    """Returns what an overridden model_dump has made of default, with the declared form of each unchanged part."""
+    if isinstance(own, dict) and isinstance(default, dict) and isinstance(declared, dict):
+        kept = {key: part for key, part in own.items() if key in declared or key not in default}
+        return {key: _keep_changes(part, default.get(key), declared.get(key)) for key, part in kept.items()}
+    if _are_parallel(own, default) and _are_parallel(own, declared):
+        return list(map(_keep_changes, own, default, declared))
+    with contextlib.suppress(ValueError):  # arrays cannot be compared like this
+        if own is default or (type(own) is type(default) and own == default):
+            return declared
+    return own
 
 
 def dump_annotated(adapter: Any, form: Form, value: Any) -> Any:
     """Returns a value as it is sent, given the TypeAdapter of a tuple that holds its annotation."""
 
     def write(**options: Any) -> Any:
-        return adapter.dump_python((value,), by_alias=True, warnings=False, **options)[0]
+        return adapter.dump_python((value,), by_alias=True, **options)[0]
 
     return _apply(form, value, write(), write)
 
@@ -64,24 +89,40 @@ def encodes_bytes(adapter: Any) -> bool:
 
 
 def _dump(model: Any, **options: Any) -> Any:
-    if hasattr(model, "model_dump"):  # which a model may override
-        return model.model_dump(by_alias=True, **options)
     return model.__pydantic_serializer__.to_python(model, by_alias=True, **options)
 
 
 def _dump_field(model: Any, name: str, key: str, **options: Any) -> Any:
-    return model.__pydantic_serializer__.to_python(model, by_alias=True, include={name}, **options)[key]
+    return _dump(model, include={name}, **options)[key]
 
 
 def _apply(form: Form, value: Any, dumped: Any, write: Callable[..., Any]) -> Any:
     """Returns dumped, the Python form of value, with the declared parts replaced. write dumps value again."""
-    if form >= Form.POSSIBLE:
+    if form is Form.COMPUTED and not _has_object(dumped):
+        return dumped
+    if form > Form.NESTED:
         try:
             return _merge(dumped, write(**_json_mode()), form is Form.DECLARED)
         except ValueError:  # as for bytes that are not UTF-8
             if form is Form.DECLARED:
                 raise
+            if _has_object(dumped):
+                _warn_of_python_mode(type(value).__name__)
     return _apply_nested(value, dumped, whole=False)
+
+
+def _has_object(dumped: Any) -> bool:
+    if isinstance(dumped, list | tuple | deque):
+        return not _SCALARS.issuperset(map(type, dumped)) and any(map(_has_object, dumped))
+    return isinstance(dumped, dict)
+
+
+@functools.lru_cache(maxsize=4096)  # once for each name
+def _warn_of_python_mode(name: str) -> None:
+    log.warning(
+        "mpreg: pydantic cannot write a %s as JSON, so its serializer runs in Python mode and may not mask its fields; "
+        'if it has bytes, set ser_json_bytes="base64"', name,
+    )  # fmt: skip
 
 
 def _apply_nested(value: Any, dumped: Any, whole: bool = True) -> Any:
@@ -93,16 +134,16 @@ def _apply_nested(value: Any, dumped: Any, whole: bool = True) -> Any:
             return {key: _apply_nested(value.get(key), part) for key, part in dumped.items()}
         if dataclasses.is_dataclass(value):
             return {key: _apply_nested(getattr(value, key, None), part) for key, part in dumped.items()}
-    elif _are_parallel(value, dumped) and not {bool, int, float, str}.issuperset(map(type, value)):
+    elif _are_parallel(value, dumped) and not _SCALARS.issuperset(map(type, value)):
         return list(map(_apply_nested, value, dumped))
     return dumped
 
 
-def _apply_model(model: Any, dumped: Any, whole: bool) -> Any:
+def _apply_model(model: Any, dumped: Any, whole: bool = True) -> Any:
     forms = forms_of(model.__class__)
-    if whole and forms.whole >= Form.POSSIBLE:
+    if whole and forms.whole > Form.NESTED:
         return _apply(forms.whole, model, dumped, functools.partial(_dump, model))
-    if getattr(type(model), "__pydantic_root_model__", False):
+    if forms.whole and getattr(type(model), "__pydantic_root_model__", False):
         return _apply_nested(model.root, dumped)
     if not isinstance(dumped, dict):
         return dumped
@@ -113,11 +154,23 @@ def _apply_model(model: Any, dumped: Any, whole: bool) -> Any:
             dumped[key] = _apply_nested(getattr(model, name), dumped[key])
         else:
             write = functools.partial(_dump_field, model, name, key)
-            dumped[key] = _apply(form, getattr(model, name), dumped[key], write)
+            declared = _apply(form, getattr(model, name), dumped[key], write)
+            if name in forms.parsed or not _only_encodes(dumped[key], declared):
+                dumped[key] = declared
     for key, extra in (getattr(model, "__pydantic_extra__", None) or {}).items():
         if key in dumped:
             dumped[key] = _apply_nested(extra, dumped[key])
     return dumped
+
+
+def _only_encodes(python: Any, declared: Any) -> bool:
+    """Reports whether a declared form is the same bytes as text. A model without a validator would misread that."""
+    if _are_parallel(python, declared):
+        return all(map(_only_encodes, python, declared))
+    if not isinstance(python, bytes) or not isinstance(declared, str):
+        return False
+    is_hex = declared.lower().removeprefix("0x") == python.hex()
+    return is_hex or _is_default(python, declared)
 
 
 def _are_parallel(first: Any, second: Any) -> bool:
@@ -135,19 +188,27 @@ def _merge(python: Any, json: Any, declared: bool) -> Any:
     """Returns json, but with the parts of python that it has only in pydantic's default form.
 
     A declared form wins even if it equals the default, as a decimal that is declared to be a string does. That does
-    not extend to the members of an object, most of which declare nothing.
+    not extend to the members of an object or a tuple, most of which declare nothing.
     """
     if isinstance(python, dict) and isinstance(json, dict):
-        if not declared and list(map(str, python)) == list(json):  # JSON has made text of the keys
+        if python.keys() != json.keys() and _has_default_keys(python, json):
             json = dict(zip(python, json.values(), strict=True))
         return {key: _merge(python.get(key), part, False) for key, part in json.items()}
     if _are_parallel(python, json):
+        declared = declared and not isinstance(python, tuple)
         return [_merge(*pair, declared) for pair in zip(python, json, strict=True)]
     return python if json == _UNKNOWN or (not declared and _is_default(python, json)) else json
 
 
+def _has_default_keys(python: dict[Any, Any], json: dict[Any, Any]) -> bool:
+    """Reports whether the JSON mode has only made text of the keys."""
+    return _is_default([{key: None} for key in python], [{key: None} for key in json])
+
+
 def _is_default(python: Any, json: Any) -> bool:
     """Reports whether json is what pydantic writes for a value that declares nothing."""
+    if python is json:
+        return True
     if isinstance(python, Iterator):  # which the JSON mode has used up
         return False
     if isinstance(python, float) and json is None:  # NaN or infinity
@@ -226,7 +287,7 @@ class _SchemaReader:
 def _own_form(schema: Mapping[str, Any], config: Mapping[str, Any]) -> Form:
     """Returns what one node of a core schema declares."""
     kind = schema["type"]
-    if kind == "bytes" and config.get("ser_json_bytes") == "hex":
+    if kind == "bytes" and config.get("ser_json_bytes") == config.get("val_json_bytes") == "hex":
         return Form.DECLARED
     if kind == "timedelta" and config.get("ser_json_timedelta", "iso8601") != "iso8601":
         return Form.DECLARED
@@ -238,11 +299,14 @@ def _own_form(schema: Mapping[str, Any], config: Mapping[str, Any]) -> Form:
         return Form.DECLARED
     # The serializers of pydantic's own types, such as secrets, declare nothing on the user's behalf.
     if serializer and not (getattr(function, "__module__", None) or "").startswith("pydantic."):
-        return Form.DECLARED if serializer.get("when_used", "").startswith("json") else Form.POSSIBLE
+        if serializer.get("when_used", "").startswith("json"):
+            return Form.DECLARED
+        sees_mode = serializer["type"] != "function-plain" or serializer.get("info_arg")
+        return Form.POSSIBLE if sees_mode else Form.COMPUTED
     return Form.NESTED if kind in ("model", "dataclass", "any", "is-instance", "function-plain") else Form.DEFAULT
 
 
 def _has_encoder(schema: Mapping[str, Any]) -> bool:
-    """Reports whether a node gives bytes a text form of their own, as that of pydantic.Base64Bytes does."""
+    """Reports whether a node encodes its values as text, as that of pydantic.Base64Bytes does."""
     owner = getattr(schema.get("serialization", {}).get("function"), "__self__", None)
-    return type(owner).__name__ == "EncodedBytes"
+    return type(owner).__name__ in ("EncodedBytes", "EncodedStr")

@@ -9,14 +9,14 @@ import json
 import sys
 from collections.abc import Callable, Iterator
 from inspect import Parameter
-from typing import Annotated, Any
+from typing import Any
 
 from ._annotations import Translator, Usage
 from ._errors import log
 from ._input import Items
 from ._input_parameter import InputParameter
 from ._types import ANY, NONE, Mismatch, Schema, Type
-from ._validators import is_field
+from ._validators import default_of, is_field, with_default
 from ._values import json_form
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
@@ -72,9 +72,13 @@ def translator_of(run: Callable[..., Any], for_results: bool = False) -> Transla
     """Returns the translator for the annotations of a callable's arguments, or of its results in typed calls."""
     chain = list(layers(run))
     module = getattr(sys.modules.get(getattr(chain[-1], "__module__", "")), "__dict__", {})
-    validates_itself = any(hasattr(layer, "raw_function") for layer in chain)  # with pydantic.validate_call
-    usage = Usage(in_result=for_results, in_pydantic=validates_itself and not for_results)
+    usage = Usage(in_result=for_results, ignores_rules=_validates_itself(run) and not for_results)
     return Translator(getattr(chain[-1], "__globals__", module), usage)
+
+
+def _validates_itself(run: Callable[..., Any]) -> bool:
+    """Reports whether a function is decorated with pydantic.validate_call."""
+    return any(hasattr(layer, "raw_function") for layer in layers(run))
 
 
 class Signature:
@@ -104,6 +108,7 @@ class Signature:
             sum(p.default is p.empty for p in self._positional),
             sys.maxsize if self._more_args else len(self._positional) + 1,
         )
+        self._with_field = [p for p in self._named.values() if is_field(p.default) and not _validates_itself(run)]
         self._converts = not all(kind.accepts_all for kind in self._types.values())
         self.binary = any(kind.binary for kind in self._types.values())
 
@@ -116,10 +121,8 @@ class Signature:
             self._log_unchecked()
 
     def _type(self, parameter: Parameter) -> Type:
-        annotation = parameter.annotation
-        if is_field(parameter.default) and annotation is not parameter.empty:  # as in "n: int = Field(le=9)"
-            annotation = Annotated[annotation, parameter.default]
-        return self._translator.translate(annotation)
+        annotation = Any if parameter.annotation is parameter.empty else parameter.annotation
+        return self._translator.translate(with_default(annotation, parameter.default))
 
     def _log_unchecked(self) -> None:
         for parameter, kind in self._types.items():
@@ -171,12 +174,16 @@ class Signature:
             except TypeError:
                 self._enforce(args, kwargs)
                 return args, kwargs
-        if not self._converts:
-            return args, kwargs
-        return (
-            [self._convert(self._at(i), value, "argument", i) for i, value in enumerate(args)],
-            {k: self._convert(self._named.get(k, self._more_kwargs), v, "keyword", k) for k, v in kwargs.items()},
-        )
+        if self._converts:
+            args = [self._convert(self._at(i), value, "argument", i) for i, value in enumerate(args)]
+            more = self._more_kwargs
+            kwargs = {k: self._convert(self._named.get(k, more), v, "keyword", k) for k, v in kwargs.items()}
+        for parameter in self._with_field:  # Python would pass the Field itself, which is true even for Field(False)
+            if parameter.name not in kwargs and parameter not in self._positional[: len(args)]:
+                kwargs[parameter.name] = default_of(parameter.default)
+                if kwargs[parameter.name] is ...:
+                    raise ArgumentError(f"missing a required argument: {parameter.name!r}; want {self}")
+        return args, kwargs
 
     def _enforce(self, args: list[Any], kwargs: dict[str, Any]) -> None:
         try:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import functools
 import inspect
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
@@ -44,7 +45,7 @@ class Definition:
             log.warning("mpreg: calls of %r cannot convert their results to %s", self.name, ", ".join(unchecked))
 
         parameters = self._signature.parameters.values()
-        self._writers = {p: writer for p in parameters if (writer := translator.writer(p.annotation))}
+        self._writers = [(p, writer) for p in parameters if (writer := translator.writer(p.annotation))]
         self._defaults = {p.name: p.default for p in parameters if published(p.default) is not None}
 
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:
@@ -54,7 +55,7 @@ class Definition:
         bound = self._signature.bind(*args, **kwargs)
         if self._is_declaration:  # a Go function has no defaults, and may not know the names of its parameters
             bound.arguments.update(self._defaults | bound.arguments)
-        for parameter, writer in self._writers.items():
+        for parameter, writer in self._writers:
             if parameter.name in bound.arguments:
                 bound.arguments[parameter.name] = _write(parameter, writer, bound.arguments[parameter.name])
         return bound.args, bound.kwargs
@@ -77,13 +78,25 @@ class Definition:
 
 def _write(parameter: inspect.Parameter, writer: Callable[[Any], Any], argument: Any) -> Any:
     def write(value: Any) -> Any:
-        return value if isinstance(value, Reference) else writer(value)
+        if isinstance(value, Reference):
+            return value
+        if _holds_reference(value):
+            raise TypeError(f"{parameter.name!r} has a serializer, so a command can only be its whole argument")
+        return writer(value)
 
     if parameter.kind is parameter.VAR_POSITIONAL:
         return tuple(map(write, argument))
     if parameter.kind is parameter.VAR_KEYWORD:
         return {key: write(value) for key, value in argument.items()}
     return write(argument)
+
+
+def _holds_reference(value: Any) -> bool:
+    if dataclasses.is_dataclass(value):
+        value = [getattr(value, field.name, None) for field in dataclasses.fields(value)]
+    elif isinstance(value, dict):
+        value = list(value.values())
+    return isinstance(value, Reference) or (isinstance(value, list | tuple) and any(map(_holds_reference, value)))
 
 
 definition_of = functools.lru_cache(maxsize=4096)(Definition)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import functools
 import importlib
@@ -34,6 +35,18 @@ def has_rules(marked: Any) -> bool:
 def is_field(value: Any) -> bool:
     """Reports whether a value is the result of pydantic.Field."""
     return _inherits(value, "FieldInfo")
+
+
+def with_default(annotation: Any, default: Any) -> Any:
+    """Returns an annotation with the rules in its default value, as in "n: int = Field(le=9)"."""
+    return Annotated[annotation, default] if is_field(default) else annotation
+
+
+def default_of(field: Any) -> Any:
+    """Returns the default in a result of pydantic.Field, or ... if it has none."""
+    if field.default_factory:
+        return field.default_factory()
+    return ... if "Undefined" in type(field.default).__name__ else copy.deepcopy(field.default)
 
 
 def _inherits(value: Any, *names: str) -> bool:
@@ -139,7 +152,7 @@ def _survives_json(value: Any) -> bool:
     return is_standard and not isinstance(value, bytes | bytearray | memoryview)
 
 
-def summarized(error: ValueError, skip: int = 0) -> ValueError:
+def summarized(error: Exception, skip: int = 0) -> Exception:
     """Returns a ValidationError as one line that quotes no input. It omits the first skip steps of each path."""
     if not (type(error).__module__.startswith("pydantic") and hasattr(error, "errors")):
         return error

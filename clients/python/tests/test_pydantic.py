@@ -54,6 +54,12 @@ class ConstraintTest(unittest.TestCase):
         def discount(percent: int = pydantic.Field(le=90)): ...
 
         self.assertRaises(ArgumentError, Signature(discount, True).bind, [150], {})
+        self.assertRaises(ArgumentError, Signature(discount, True).bind, [], {})
+
+        def delete(force: bool = pydantic.Field(False)): ...
+
+        self.assertEqual(Signature(delete, True).bind([], {}), ([], {"force": False}))
+        self.assertEqual(Signature(delete, True).bind([True], {}), ([True], {}))
 
     def test_without_strict_the_value_still_gets_its_type(self):
         with self.assertLogs("mpreg") as logs:
@@ -136,3 +142,40 @@ class FormTest(unittest.TestCase):
             self.assertEqual(convert(model, {"part": {"n": 9, "other": ""}}, strict=True).part, part(9, other()))
             for n in 10, "x":
                 self.assertRaises(ArgumentError, convert, model, {"part": {"n": n, "other": ""}}, strict=True)
+
+    def test_validator_of_a_pydantic_dataclass_runs_once(self):
+        @pydantic.dataclasses.dataclass
+        class Price:
+            cents: Annotated[int, pydantic.AfterValidator(lambda n: 100 * n)]
+
+        self.assertEqual(convert(Price, {"cents": 1}, strict=True).cents, 100)
+
+    def test_overridden_model_dump_keeps_its_changes(self):
+        class User(self.card):
+            password: Annotated[str, pydantic.PlainSerializer(str.upper, when_used="json")] = "secret"
+
+            def model_dump(self, **options):
+                return super().model_dump(**options) | {"password": "redacted"}
+
+        self.assertEqual(sent(User()), {"number": "****", "password": "redacted"})
+
+    def test_bytes_stay_bytes_if_their_text_cannot_be_read(self):
+        class File(pydantic.BaseModel):
+            digest: Annotated[bytes, pydantic.PlainSerializer(lambda b: b.hex(), when_used="json")]
+            key: Annotated[bytes, pydantic.PlainSerializer(lambda _: "****", when_used="json")]
+
+        self.assertEqual(sent(File(digest=b"\xff", key=b"k")), {"digest": "/w==", "key": "****"})
+
+    def test_bad_leaf_of_a_deep_tree(self):
+        @dataclasses.dataclass
+        class Tree:
+            n: Annotated[int, pydantic.Field(le=9)]
+            data: bytes
+            children: Annotated[list["Tree"], pydantic.Field(max_length=1)]
+
+        tree = {"n": 99, "data": "", "children": []}
+        for _ in range(30):  # it would not finish if each level doubled the work
+            tree = {"n": 1, "data": "", "children": [tree]}
+        self.assertRaises(ArgumentError, convert, Tree, tree, strict=True)
+        with self.assertLogs("mpreg"):
+            self.assertEqual(convert(Tree, tree).n, 1)
