@@ -91,7 +91,7 @@ func TestReadyAfterJoin(t *testing.T) {
 		second := node("b", "ws://a:1")
 		stopSecond := nodetest.Run(t, second)
 		nodetest.Acquainted(t, first, second)
-		testkit.Pass(100 * time.Millisecond) // for the confirmation
+		testkit.Pass(300 * time.Millisecond) // for the confirmation, and to compare views again if both nodes have dialed
 		wantStatus(t, http.StatusOK, get(t, second.HTTP(), "/readyz"))
 		testkit.Must(t, errors.Join(stopSecond(), stopFirst()))
 	})
