@@ -31,12 +31,12 @@ func (r *Record) TakeListChanges() (list []wire.Departure, whole bool) {
 	defer r.mu.Unlock()
 	r.current.expire()
 	r.syncRestart()
+	before := len(r.listed.sizes) // edit changes it, even if it fails
 	if !r.relayRoleChanged() {
 		if edits, ok := r.listed.edit(&r.current, r.listLimit()); ok {
 			return edits, false
 		}
 	}
-	before := len(r.listed.sizes)
 	list = r.listed.rebuild(&r.current, r.listLimit(), r.members.IsRelay())
 	return list, before+len(list) > 0 // an empty list that stays empty is no change
 }
