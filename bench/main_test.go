@@ -29,7 +29,7 @@ func TestTables(t *testing.T) {
 	chosen, err := choose(`^application/1 caller|^stubs/gateway, 14|^defaults/(1,536|90|one)|^production/|` +
 		`^secured/secured relayed vs net|^graph/chain of 3:|^payload/2 kB struct, CBOR|^transport/in process|` +
 		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
-		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|` +
+		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|^replicas/(4 replicas, 100|service down)|` +
 		`^peers/5,000 calls/s: (mpreg cbor|net/rpc)$|` +
 		`^(echo|time)/(mpreg cbor|net/rpc)$|^large/bare|^options/(no options|metrics)$|^overload/1 ×|^rejection/|^slow/`)
 	if err != nil {
