@@ -177,7 +177,7 @@ func (c *Client) inquirer() *Client {
 // describeProviders asks each node that calls of fn through c can reach for its descriptions of fn.
 func (c *Client) describeProviders(ctx context.Context, fn string) ([]contract.Report, error) {
 	ask := c.inquirer()
-	members, err := Call[[]contract.Member](ctx, ask, "mpreg.peers")
+	members, err := Call[[]contract.Member](ctx, ask.listingOnly(ctx, fn), "mpreg.peers")
 	if err != nil {
 		return nil, err
 	}

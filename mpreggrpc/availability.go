@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 // gRPC asks whether a service is up, and mpreg whether a method has a provider. The two differ if a service lacks a method, and
@@ -65,9 +66,9 @@ func (e endpoint) isLacking(ctx context.Context) bool {
 	if o := e.recent(); o != nil && !o.served {
 		return o.lacking
 	}
-	functions, _ := mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client, "mpreg.functions")
 	name := functionName(e.path)
 	service, _, _ := strings.Cut(name, "/")
+	functions, _ := mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client.With(mpreg.Header(wire.HeaderPrefix, service+"/")), "mpreg.functions")
 	lacking := slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return strings.HasPrefix(f.Name, service+"/") }) &&
 		!slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return f.Name == name })
 	e.slot().Store(&observation{endpoint: e, at: time.Now(), lacking: lacking})

@@ -3,6 +3,7 @@ package mpreggrpc
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // healthService is the one service that unrelated programs register under the same name. Routing takes them for replicas, so
@@ -18,9 +20,10 @@ const healthService = "grpc.health.v1.Health"
 
 // routeHealth wraps the handler of a method of healthService.
 func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStream) error {
+	var directory healthDirectory
 	var wasShared atomic.Bool
 	isShared := func() bool { // an outage of the other service must not make this one respond for it
-		shared := sharesHealth(r.server().Members()) || wasShared.Load() && isDown(r.server(), "")
+		shared := directory.of(r.server()).shared || wasShared.Load() && isDown(r.server(), "")
 		wasShared.Store(shared)
 		return shared
 	}
@@ -33,7 +36,7 @@ func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStr
 		switch {
 		case info.Pinned:
 		case service != "":
-			return relayHealth(r.server(), s, service, handle)
+			return relayHealth(r.server(), directory.of(r.server()), s, service, handle)
 		case !overlap(info.Locs, r.Locs) && isShared():
 			return status.Error(codes.FailedPrecondition,
 				"mpreggrpc: several services have registered "+healthService+"; name one in the request, or a loc or a node in the call")
@@ -43,24 +46,18 @@ func (r Registrar) routeHealth(handle func(*serverStream) error) func(*serverStr
 }
 
 // relayHealth passes a call on if another node has the service, or knows its name.
-func relayHealth(server *mpreg.Server, s *serverStream, service string, handle func(*serverStream) error) error {
+func relayHealth(server *mpreg.Server, known *healthNodes, s *serverStream, service string, handle func(*serverStream) error) error {
 	md, _ := metadata.FromIncomingContext(s.ctx)
 	opts, err := appendMetadata([]mpreg.CallOption{useBinary}, md, "")
 	if err != nil {
 		return err
 	}
 	client := mpreg.FromContext(s.ctx).With(opts...)
-	node := ""
-	for _, m := range server.Members() { // this node comes first
-		if services := servicesOf(m); slices.Contains(services, service) && slices.Contains(services, healthService) {
-			node = m.ID
-			break
-		}
-	}
+	node := known.byService[service]
 	if node == "" && isDown(server, service+"/") {
 		return status.Errorf(codes.Unavailable, "mpreggrpc: service %s is down", service)
 	}
-	if node == "" && sharesHealth(server.Members()) { // it may be a name such as "readiness"
+	if node == "" && known.shared { // it may be a name such as "readiness"
 		for reply, err := range client.CallAll(s.ctx, healthService+"/Check", s.request) {
 			if err == nil && node != server.ID() {
 				node = reply.NodeID
@@ -82,9 +79,39 @@ func relayHealth(server *mpreg.Server, s *serverStream, service string, handle f
 
 // isDown reports whether a method whose name starts with prefix has lost its last provider.
 func isDown(server *mpreg.Server, prefix string) bool {
-	return slices.ContainsFunc(server.Activity(), func(a mpreg.Activity) bool {
-		return a.Lost != "" && strings.HasPrefix(a.Name, prefix) && strings.Contains(a.Name, "/")
-	})
+	return hook.Inspect(server).HasLost(func(name string) bool { return strings.HasPrefix(name, prefix) && strings.Contains(name, "/") })
+}
+
+// healthNodes says which nodes have healthService. It is immutable.
+type healthNodes struct {
+	version   uint64            // of the catalogs
+	shared    bool              // see sharesHealth
+	byService map[string]string // the ID of such a node for each service, preferably this node's
+}
+
+// A healthDirectory keeps the healthNodes until the cluster changes, so that a check need not list the cluster.
+type healthDirectory struct {
+	mu    sync.Mutex
+	nodes *healthNodes
+}
+
+func (d *healthDirectory) of(server *mpreg.Server) *healthNodes {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	version := hook.Inspect(server).CatalogVersion()
+	if d.nodes != nil && d.nodes.version == version {
+		return d.nodes
+	}
+	members := server.Members()
+	d.nodes = &healthNodes{version: version, shared: sharesHealth(members), byService: make(map[string]string)}
+	for _, m := range slices.Backward(members) { // so that this node, which comes first, wins
+		if services := servicesOf(m); slices.Contains(services, healthService) {
+			for _, service := range services {
+				d.nodes.byService[service] = m.ID
+			}
+		}
+	}
+	return d.nodes
 }
 
 // sharesHealth reports whether another member has healthService, and no other service in common with the first.

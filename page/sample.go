@@ -8,16 +8,18 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/diagnosis"
 	"github.com/mpreg/mpreg/internal/health"
 )
 
-// The limits of a sample. They allow about 30,000 registrations.
+// The limits of a sample. They allow about 40,000 registrations that are in use, or 100,000 different ones.
 const (
-	maxSampleBytes  = 16 << 20 // before and after decompression
-	maxSampleValues = 500_000  // one can take 2 bytes to send, and hundreds to hold
-	maxSampleNodes  = 2000
-	maxNameBytes    = 1024 // longer ones are cut, because problems repeat them
+	maxSampleBytes   = 16 << 20 // before and after decompression
+	maxSampleValues  = 500_000  // one can take 2 bytes to send, and hundreds to hold
+	maxSampleNodes   = 2000
+	maxRegistrations = 500_000 // on all nodes, although replicas share their list
+	maxNameBytes     = 1024    // longer ones are cut, because problems repeat them
 )
 
 var errTooLarge = errors.New("the cluster is too large for the problem list; use mpreg top")
@@ -40,7 +42,8 @@ func decodeSample(text []byte) (*diagnosis.Sample, error) {
 		return nil, errTooLarge
 	}
 	var encoded struct {
-		Nodes []json.RawMessage `json:"nodes"` // a decoded node is large, so they are counted first
+		Nodes    []json.RawMessage      `json:"nodes"`    // a decoded node is large, so they are counted first
+		Catalogs [][]mpreg.FunctionInfo `json:"catalogs"` // the lists of functions to which nodes refer
 		diagnosis.FollowUp
 	}
 	if err := json.Unmarshal(text, &encoded); err != nil {
@@ -50,11 +53,28 @@ func decodeSample(text []byte) (*diagnosis.Sample, error) {
 		return nil, errTooLarge
 	}
 	sample := &diagnosis.Sample{Nodes: make([]diagnosis.Node, len(encoded.Nodes)), FollowUp: encoded.FollowUp}
-	for i, node := range encoded.Nodes {
-		if err := json.Unmarshal(node, &sample.Nodes[i]); err != nil {
+	registrations := 0
+	for i, text := range encoded.Nodes {
+		node := struct {
+			*diagnosis.Node
+			Catalog *uint `json:"catalog"` // nil if the member has its own list
+		}{Node: &sample.Nodes[i]}
+		if err := json.Unmarshal(text, &node); err != nil {
 			return nil, fmt.Errorf("invalid sample: %w", err)
 		}
-		cutNames(&sample.Nodes[i])
+		if node.Catalog != nil {
+			if *node.Catalog >= uint(len(encoded.Catalogs)) {
+				return nil, fmt.Errorf("invalid sample: there is no catalog %d", *node.Catalog)
+			}
+			node.Member.Functions = encoded.Catalogs[*node.Catalog]
+		}
+		for _, f := range node.Member.Functions { // the work for a registration grows with its locs and its text
+			registrations += 1 + len(f.Locs) + (len(f.Name)+len(f.Signature))/maxNameBytes
+		}
+		if registrations > maxRegistrations {
+			return nil, errTooLarge
+		}
+		cutNames(node.Node)
 	}
 	return sample, nil
 }

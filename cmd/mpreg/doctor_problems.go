@@ -47,7 +47,8 @@ func (c *surveyedClusters) survey(ctx context.Context, x *examination, d *checku
 		return err
 	}
 	defer client.Close()
-	members, _ := mpreg.Call[[]mpreg.Member](ctx, client.With(mpreg.Timeout(x.limit())), "mpreg.peers") // the survey reports an error
+	brief := client.With(mpreg.Timeout(x.limit()), survey.WithoutFunctions())
+	members, _ := mpreg.Call[[]mpreg.Member](ctx, brief, "mpreg.peers") // the survey reports an error
 	members = slices.DeleteFunc(members, func(m mpreg.Member) bool { return m.State != mpreg.MemberAlive })
 	cluster := surveyedCluster{maskURLs(x.URL), x.clusterID, members}
 	if slices.ContainsFunc(*c, cluster.mayEqual) {

@@ -3,8 +3,10 @@ package cluster
 import (
 	"cmp"
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/departure"
+	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -72,4 +74,18 @@ func (c *Cluster) learnOutages(encoded string) {
 	if catalog, err := wire.DecodeCatalog(encoded); err == nil {
 		c.Departures.LearnOutages(catalog.Departures)
 	}
+}
+
+// CatalogVersion returns a number that changes with the offers or the state of any node, including this one.
+func (c *Cluster) CatalogVersion() uint64 {
+	return c.Readiness.CatalogVersion() + c.Routes.LocalVersion()
+}
+
+// ForgetDepartures expires old departures, also in this node's catalog. Otherwise only the next event would.
+func (c *Cluster) ForgetDepartures() {
+	c.Departures.Forget()
+	c.step(func(m *gossip.Machine, _ time.Duration) {
+		c.announcer.checkDepartures()
+		m.CompactLargest()
+	})
 }

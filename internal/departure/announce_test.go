@@ -35,6 +35,8 @@ func (fakeCluster) EachMatch(string, []string, string, func(_, _ []string) bool)
 
 func (c fakeCluster) Follows(id string, _ uint64) bool { return c[id] }
 
+func (fakeCluster) HasResource(string) bool { return false }
+
 func (fakeCluster) IsRelay() bool { return true }
 
 func newTestRecord(tb testing.TB, maxMessageBytes int64, resources ...string) *Record {

@@ -23,7 +23,7 @@
 //
 // A node's departure also ends if the same incarnation of the node turns out to be live.
 //
-// The history holds the last departure of each offer, up to a size limit. It includes withdrawals and disconnected
+// The history holds the last departure of each offer, until forget.go drops it. It includes withdrawals and disconnected
 // workers, which are never current. It explains errors and marks lost registrations in activity reports, but never
 // makes a shard count as missing.
 //

@@ -2,6 +2,7 @@ package departure
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -52,7 +53,7 @@ type formerFunction struct {
 }
 
 // history remembers the last departure of each offer, so that errors and reports can distinguish a lost provider from a
-// name that never existed. Offers do not expire with age; see maxHistorySize. The zero value is empty.
+// name that never existed. See [Record.Forget] and maxHistorySize for what it drops. The zero value is empty.
 type history struct {
 	byFunction map[string]*formerFunction
 	size       int
@@ -121,6 +122,19 @@ func (h *history) remove(o *formerOffer) {
 	}
 }
 
+// drop removes offers, unless later departures have replaced them. It copies the map, because a map never shrinks.
+func (h *history) drop(offers []*formerOffer) {
+	if len(offers) == 0 {
+		return
+	}
+	for _, o := range offers {
+		if h.find(o.function, o.key) == o {
+			h.remove(o)
+		}
+	}
+	h.byFunction = maps.Collect(maps.All(h.byFunction))
+}
+
 // shrink forgets the oldest offers. It frees a quarter of the limit, so that the history rarely has to be sorted.
 func (h *history) shrink() {
 	for _, o := range oldestFirst(h.all()) {
@@ -156,10 +170,14 @@ func (h *history) eachMatch(function string, locs []string, visit func(offered, 
 	}
 }
 
-// formerOffers returns the history, oldest first.
-func (r *Record) formerOffers() []*formerOffer {
+// formerOffers returns the history of the functions that pass match, oldest first.
+func (r *Record) formerOffers(match func(function string) bool) (list []*formerOffer) {
 	r.mu.Lock()
-	list := r.history.all()
+	for function, offers := range r.history.byFunction {
+		if match(function) {
+			list = slices.AppendSeq(list, offers.index.All())
+		}
+	}
 	r.mu.Unlock()
 	return oldestFirst(list)
 }
@@ -167,7 +185,7 @@ func (r *Record) formerOffers() []*formerOffer {
 // Outages returns the former offers that nobody provides, for a node that joins. If not all fit, it prefers the latest
 // of each function, so that a function with many shards does not crowd out the others.
 func (r *Record) Outages() (list []wire.Departure) {
-	offers := slices.DeleteFunc(r.formerOffers(), func(o *formerOffer) bool { return r.IsProvided(o.function, o.served()) })
+	offers := slices.DeleteFunc(r.formerOffers(AnyFunction), func(o *formerOffer) bool { return r.IsProvided(o.function, o.served()) })
 	slices.Reverse(offers)
 	// Put the latest offer of every function first, then the second latest of every function, and so on.
 	rank := make(map[*formerOffer]int)

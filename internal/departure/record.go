@@ -22,17 +22,20 @@ type Record struct {
 	members Members
 
 	mu          sync.Mutex
-	current     table             // the departures whose shards count as missing
-	history     history           // the last departure of each offer, which explains errors
-	listed      catalogList       // the part of current that this node's catalog lists
-	ownRestart  *registry.Restart // the restart that syncRestart last copied to current; may be nil
-	lastSerial  uint64            // the serial of the latest exit of a local worker; see key
-	withdrawnAt time.Time         // see WithdrawnAt
+	current     table                // the departures whose shards count as missing
+	history     history              // the last departure of each offer, which explains errors
+	tombstones  tombstones           // what the history has forgotten
+	appeared    map[string]time.Time // when each resource was first used; see presence.replaces
+	listed      catalogList          // the part of current that this node's catalog lists
+	ownRestart  *registry.Restart    // the restart that syncRestart last copied to current; may be nil
+	lastSerial  uint64               // the serial of the latest exit of a local worker; see key
+	withdrawnAt time.Time            // see WithdrawnAt
 }
 
 // Routes holds the offers of the other live nodes; see [route.Table].
 type Routes interface {
 	EachMatch(function string, locs []string, node string, visit func(offered, resources []string) bool)
+	HasResource(loc string) bool
 }
 
 // Members is what the record needs to know about the cluster. Only the methods that apply or announce a change use it.
@@ -54,7 +57,7 @@ type Node struct {
 // NewRecord returns an empty record.
 func NewRecord(node *nodestate.State, offers *registry.Local, routes Routes, members Members) *Record {
 	return &Record{
-		node: node, offers: offers, routes: routes, members: members,
+		node: node, offers: offers, routes: routes, members: members, appeared: make(map[string]time.Time),
 		current: newTable(), listed: catalogList{self: node.ID, sizes: make(map[key]byteBudget)},
 	}
 }
@@ -110,6 +113,11 @@ func (r *Record) NodeChanged(n Node, c Change) {
 	followed := r.members.Follows(n.ID, n.Incarnation)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if followed {
+		r.noteResources(c.newResources, time.Now())
+	} else { // this is the node's first catalog, and its incarnation is the time of its start
+		r.noteResources(c.newResources, time.UnixMilli(int64(n.Incarnation)))
+	}
 	r.apply(n.Name, c, exited)
 	r.learnRestart(n.ID, c, followed)
 	for i := range c.departures {
@@ -124,6 +132,7 @@ func (r *Record) LocalChanged(c Change, vacated []wire.OfferKey) {
 	withdrawsShard := func(o wire.OfferKey) bool { return len(o.Locs)+len(c.oldResources) > 0 && !exited.has(o.Name, o.Locs) }
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.noteResources(c.newResources, time.Now())
 	r.apply(r.node.Name(), c, exited)
 	r.history.restore(c.added, c.newResources)
 	if slices.ContainsFunc(c.removed, withdrawsShard) {

@@ -153,6 +153,23 @@ func (m *Machine) compact(r *record) bool {
 	return err == nil
 }
 
+// CompactLargest merges the largest metadata that has pending deltas. Small deltas may have removed most of a snapshot,
+// whose memory only a merge frees. It takes one at a time, because merging is slow.
+func (m *Machine) CompactLargest() {
+	largest := new(metadata)
+	for _, r := range m.view.sorted {
+		if len(r.meta.parts) > 1 && totalLen(r.meta.parts) > totalLen(largest.parts) {
+			largest = &r.meta
+		}
+	}
+	if totalLen(largest.parts) <= maxPushedBytes {
+		return
+	}
+	if snapshot, err := m.merge(largest.parts); err == nil {
+		largest.compact(snapshot)
+	}
+}
+
 // UpdateMetadata publishes a change of the local metadata.
 func (m *Machine) UpdateMetadata(now time.Duration, delta string) {
 	m.setTime(now)

@@ -100,7 +100,7 @@ func (c *httpCall) listFunctions(ctx context.Context) ([]*lookup, *rpcerr.Error)
 	for _, f := range functions {
 		byName[f.Name] = &lookup{name: f.Name}
 	}
-	for _, m := range c.handler.cluster.List.Members() {
+	for _, m := range c.handler.cluster.List.Members(cluster.Selection{}) {
 		for _, f := range m.Functions {
 			if l := byName[f.Name]; l != nil && (m.State == cluster.MemberAlive || m.State == cluster.MemberSuspect) {
 				l.listed = append(l.listed, listedOffer{f, m.ID})

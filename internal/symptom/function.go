@@ -3,6 +3,7 @@ package symptom
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/health"
@@ -34,7 +35,7 @@ type function struct {
 	stalledMS float64
 }
 
-// update is called at each sampleInterval, with the function's current counters. shards are the latest intervals of its
+// update ends an interval, given the function's current counters. shards are the latest intervals of its
 // shards. Each shard is judged by itself, because shards may do different work, so these rules judge only the other calls.
 func (f *function) update(now time.Time, counters *observe.Activity, shards ...*interval) {
 	w := &f.window
@@ -68,6 +69,18 @@ func (f *function) update(now time.Time, counters *observe.Activity, shards ...*
 	limit := health.ShiftedFrom(w.since(now.Add(-2*baselineDelay)).Took, f.baseline.latency)
 	shifted := func(i *interval) health.Share { return health.Histogram(i.Took).Above(limit) }
 	f.shifted.update(now, w, condition{shifted, health.SlowThreshold, baselineDelay})
+}
+
+// due returns when update has something to do even without new calls, or the zero time for never.
+func (f *function) due() time.Time {
+	alarms := []*alarm{&f.faults, &f.errors, &f.outage, &f.canceled, &f.slow, &f.shifted}
+	switch {
+	case f.window.counters.Running > 0 || slices.ContainsFunc(alarms, (*alarm).raised):
+		return f.updated
+	case len(f.window.intervals) > 0:
+		return f.window.intervals[0].end.Add(maxWindowAge)
+	}
+	return time.Time{}
 }
 
 // learn adds to the baseline the intervals that have passed through the window without being worse than it.

@@ -18,14 +18,28 @@ type functions struct {
 	updated  time.Time
 	latest   map[string]health.Counts // the calls of the latest interval, by the name of the function
 	symptoms []health.Symptom         // as of the latest update
+	called   []string                 // the functions that have ever had a run, with repeats
+	due      time.Time                // when time alone makes an update necessary; zero for never
 }
 
-// update is called at each sampleInterval.
+// advance is called at each sampleInterval. It reads the activity only if that has changed, or an alarm or a window can expire.
+func (fs *functions) advance(now time.Time, changed bool, activity func() []observe.Activity) {
+	if changed || !fs.due.IsZero() && !now.Before(fs.due) {
+		fs.update(now, activity())
+		return
+	}
+	fs.updated = now
+	fs.latest = nil
+}
+
+// update ends an interval of each function.
 func (fs *functions) update(now time.Time, activity []observe.Activity) {
 	before := fs.byKey
 	fs.byKey = make(map[string]*function, len(before))
 	fs.updated = now
 	fs.symptoms = nil
+	fs.called = nil
+	fs.due = time.Time{}
 	fs.latest = make(map[string]health.Counts)
 	judge := func(key string, a *observe.Activity, shards ...*interval) *interval {
 		f := before[key]
@@ -39,10 +53,16 @@ func (fs *functions) update(now time.Time, activity []observe.Activity) {
 		}
 		f.update(now, a, shards...)
 		fs.symptoms = append(fs.symptoms, f.symptoms()...)
+		if due := f.due(); !due.IsZero() && (fs.due.IsZero() || due.Before(fs.due)) {
+			fs.due = due
+		}
 		return f.window.latest(now)
 	}
 	for i := range activity {
 		a := &activity[i]
+		if len(a.Took) > 0 {
+			fs.called = append(fs.called, a.Name)
+		}
 		key := keyOf(a.Name, a.Locs)
 		var shards []*interval
 		for k := range a.Shards {

@@ -52,6 +52,7 @@ export const counters = /** @type {const} */ (["failed", "canceled", "late", "er
 /** @typedef {{start: number, increases: Map<string, Counts>}} Interval */
 
 const windowMS = 10_000; // that rates cover
+const maxGapMS = 30_000; // between polls; well below the minute without calls after which a node takes an entry for idle
 
 export class Monitor {
   /** @type {Status | undefined} */
@@ -76,6 +77,8 @@ export class Monitor {
 
   /** @type {{time: number, entries: Map<string, Counts>} | undefined} */
   #previous;
+  /** The time of that sample by the wall clock, which keeps running while the computer sleeps. */
+  #sampledAt = 0;
   /** @type {Interval[]} */
   #intervals = [];
   /** @type {Status[]} those of the current window, oldest first */
@@ -94,6 +97,12 @@ export class Monitor {
 
   /** Whether the node has responded, and rates need only another poll. */
   get warmingUp() { return this.#previous !== undefined && !this.measured; }
+
+  /** The headers for the next poll. The counters of idle entries cannot have changed since a recent one. */
+  get headers() {
+    const isRecent = this.#previous && Date.now() - this.#sampledAt < maxGapMS;
+    return isRecent ? { "mpreg.call.idle": "omit" } : undefined;
+  }
 
   /** @param {Client} client calls this node */
   async poll(client) {
@@ -174,7 +183,8 @@ export class Monitor {
       for (const shard of entry.shards ?? []) entries.set(keyOf(entry, shard), shard);
     }
     const previous = this.#previous;
-    this.#previous = { time, entries };
+    this.#previous = { time, entries: new Map([...(previous?.entries ?? []), ...entries]) }; // with the omitted ones
+    this.#sampledAt = Date.now();
     if (!previous) return;
     const increases = new Map([...entries].map(([key, counts]) => [key, increase(previous.entries.get(key), counts)]));
     this.#intervals = [...this.#intervals.filter(({ start }) => time - start <= windowMS), { start: previous.time, increases }];

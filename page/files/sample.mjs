@@ -46,8 +46,10 @@ const timeoutMS = 5000;
  * @returns {Promise<Report>}
  */
 export async function findProblems({ members, monitors }, answers, token) {
-  const nodes = members.map((member) => node(member, monitors.get(member.id)));
-  const text = JSON.stringify({ nodes, ...answers }, (_, value) => (typeof value === "bigint" ? Number(value) : value));
+  const lists = [...new Set(members.map((member) => member.functions))]; // replicas share theirs
+  const catalogs = lists.map((list) => list.map(({ name, locs, signature }) => ({ name, locs, signature })));
+  const nodes = members.map((member) => ({ ...node(member, monitors.get(member.id)), catalog: lists.indexOf(member.functions) }));
+  const text = JSON.stringify({ nodes, catalogs, ...answers }, (_, value) => (typeof value === "bigint" ? Number(value) : value));
   const body = await new Response(new Blob([text]).stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer();
   const headers = { "Content-Type": "application/gzip", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(endpoint, { method: "POST", headers, body, signal: AbortSignal.timeout(timeoutMS) });
@@ -63,8 +65,9 @@ export async function findProblems({ members, monitors }, answers, token) {
  * @returns {Promise<FollowUp>}
  */
 export async function followUp({ describe = [], witness }, watch) {
+  const headers = { "mpreg.call.catalogs": "*" }; // the crashes of the members are wanted, but not their functions
   /** @type {(id: string, fun: string, ...args: unknown[]) => Promise<unknown>} */
-  const ask = (id, fun, ...args) => watch.client(id, { timeout: timeoutMS }).call(fun, ...args).catch(() => []);
+  const ask = (id, fun, ...args) => watch.client(id, { timeout: timeoutMS, headers }).call(fun, ...args).catch(() => []);
   const members = /** @type {Crashes[]} */ (witness ? await ask(witness, "mpreg.peers") : []);
   const descriptions = new Map();
   for (const name of describe) descriptions.set(name, await ask(watch.entry.id, "mpreg.describe", name));
@@ -79,8 +82,7 @@ export async function followUp({ describe = [], witness }, watch) {
  * @param {Monitor | undefined} monitor
  */
 function node(member, monitor) {
-  const functions = member.functions.map(({ name, locs, signature }) => ({ name, locs, signature }));
-  const known = { member: { ...member, functions }, errors: monitor?.errors };
+  const known = { member: { ...member, functions: undefined }, errors: monitor?.errors };
   if (!monitor || !reachable(member)) return known;
   const { status, activity, failure } = monitor;
   return {

@@ -1,5 +1,6 @@
 // What the page knows of the cluster: it asks the nodes again and again, as long as the page is visible.
 
+import { Catalogs } from "./catalogs.mjs";
 import { Denials } from "./denials.mjs";
 import { Monitor } from "./monitor.mjs";
 import { codes } from "./mpreg.mjs";
@@ -19,7 +20,7 @@ export class Watch {
   failure = undefined; // why the last look failed
   offered = []; // the functions, if the caller may not list the members
   monitors = new Map(); // by node ID
-  #cluster; #changed; #stopped = false; #queue = []; #asking = 0; #denials = new Denials();
+  #cluster; #changed; #stopped = false; #queue = []; #asking = 0; #denials = new Denials(); #catalogs = new Catalogs();
 
   /** Calls changed after each look, and waits for it. */
   constructor(cluster, changed) {
@@ -43,11 +44,12 @@ export class Watch {
   }
 
   async #look() {
-    const view = this.#denials.guard(this.#cluster.with({ timeout: 5000 }));
+    const view = this.#denials.guard(this.#cluster.with({ timeout: 5000, headers: this.#catalogs.headers }));
     const members = await view.call("mpreg.peers").catch(async (e) => {
       if (e.code === codes.permissionDenied) this.offered = await view.call("mpreg.functions"); // each caller may ask for its own
       throw e;
     });
+    this.#catalogs.complete(members);
     this.entry = members[0];
     this.members = members.sort((a, b) => order[a.state] - order[b.state] || a.name.localeCompare(b.name, "en", { numeric: true }));
     const there = new Set(members.map((m) => m.id));
@@ -72,7 +74,7 @@ export class Watch {
   async #ask({ id }) {
     const monitor = this.monitors.get(id) ?? new Monitor();
     this.monitors.set(id, monitor);
-    await monitor.poll(this.client(id, { timeout: 3000 }));
+    await monitor.poll(this.client(id, { timeout: 3000, headers: monitor.headers }));
     return monitor;
   }
 

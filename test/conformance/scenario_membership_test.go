@@ -50,3 +50,9 @@ func outsiderAtSeed(c *cell) {
 	c.wantError(c.do(call("missing")), mpreg.NotFound, no)
 	c.wantJSON(outsider.Status().Members.Alive, 1)
 }
+
+func listingByPrefix(c *cell) {
+	r := call("mpreg.functions")
+	r.headers = map[string]string{"mpreg.call.prefix": "no-such-service/"}
+	c.wantResult(c.send(c.ctx, r), []any{})
+}

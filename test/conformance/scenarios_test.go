@@ -48,6 +48,7 @@ var scenarios = []scenario{
 	{"availability/handover", resultOutlivesHolder, "A large result outlives the drain of the node that holds it."},
 	{"membership/isolated", isolatedCoordinator, "A wildcard does not pass for complete on a node that has lost all its peers."},
 	{"membership/outage", outageBeforeJoin, "A node that joins later tells an outage from an unknown name."},
+	{"membership/prefix", listingByPrefix, "A listing omits the functions that lack the prefix in its header."},
 	{"membership/outsider", outsiderAtSeed, "No call runs on a node without credentials at a seed's address."},
 	{"move/cut-off", leavesCutOffNode, "A call that a cut-off node cannot run succeeds through another URL."},
 	{"move/crashed", leavesCrashedNode, "Idempotent calls survive the crash of their coordinator, however many they are."},
@@ -329,6 +330,7 @@ var exclusions = []exclusion{
 		[]string{
 			"values/*", "oncall/signatures", "oncall/in-caller", "executed/bad-arguments", "stream/large-item", "stream/conversions", "input/*", "input-stream/bad-item",
 			"input-stream/rejected", "input-stream/bad-arguments", "access/replaced", "access/tenant", "routing/moved-stream", "context/isolated",
+			"membership/prefix",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
 	},

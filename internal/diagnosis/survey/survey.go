@@ -22,7 +22,8 @@ type Survey struct {
 	Node     string        // the name or ID of the one node to ask; empty for all
 	Function string        // the one function to include; empty for all
 
-	previous map[string]reading // by node ID
+	previous map[string]reading              // by node ID
+	catalogs map[string][]mpreg.FunctionInfo // by digest
 	denials  denials
 	blind    error // the denial of the list of members
 }
@@ -33,7 +34,7 @@ func (s *Survey) Sample(ctx context.Context) (*diagnosis.Sample, error) {
 	if s.blind != nil {
 		return nil, s.blind
 	}
-	members, err := mpreg.Call[[]mpreg.Member](ctx, s.Client.With(mpreg.Timeout(s.Timeout)), "mpreg.peers")
+	members, err := s.members(ctx)
 	if isDenial(err) {
 		s.blind = err
 	}
@@ -86,7 +87,7 @@ func (s *Survey) Latest(sample *diagnosis.Sample) *diagnosis.Sample {
 func (s *Survey) followUp(ctx context.Context, sample *diagnosis.Sample, entry *mpreg.Member) {
 	questions := diagnosis.QuestionsAbout(sample)
 	if questions.Witness != nil {
-		sample.Witnessed, _ = call[[]mpreg.Member](ctx, s.routeTo(questions.Witness, entry), "mpreg.peers")
+		sample.Witnessed, _ = call[[]mpreg.Member](ctx, s.routeTo(questions.Witness, entry, WithoutFunctions()), "mpreg.peers")
 	}
 	sample.Descriptions = make(map[string][]mpreg.Description)
 	for _, name := range questions.Describe {
@@ -94,17 +95,16 @@ func (s *Survey) followUp(ctx context.Context, sample *diagnosis.Sample, entry *
 	}
 }
 
-func (s *Survey) routeTo(node, entry *mpreg.Member) route {
-	client := s.Client.With(mpreg.OnNode(node.ID), mpreg.Timeout(s.Timeout))
+func (s *Survey) routeTo(node, entry *mpreg.Member, opts ...mpreg.CallOption) route {
+	client := s.Client.With(mpreg.OnNode(node.ID), mpreg.Timeout(s.Timeout)).With(opts...)
 	return route{client: client, nodes: []string{entry.Name, node.Name}, denials: &s.denials}
 }
 
-// selected returns the members and functions that the survey is about.
+// selected returns the members that the survey is about.
 func (s *Survey) selected(members []mpreg.Member) []diagnosis.Node {
 	var nodes []diagnosis.Node
 	for i := range members {
 		if m := members[i]; s.Node == "" || m.ID == s.Node || m.Name == s.Node {
-			m.Functions = slices.DeleteFunc(m.Functions, func(f mpreg.FunctionInfo) bool { return s.omits(f.Name) })
 			nodes = append(nodes, diagnosis.Node{Member: m})
 		}
 	}
