@@ -137,3 +137,23 @@ func TestSignaturesThatReadTheSame(t *testing.T) {
 	})
 	b.expect(`document.querySelectorAll("#problems li").length`, "1")
 }
+
+// TestProblemsWithIdleEntries checks that the UI's savings in a large cluster cost it no problem.
+func TestProblemsWithIdleEntries(t *testing.T) {
+	scenarios(t, map[string]func(*browser){
+		"an idle replica is the baseline": func(b *browser) {
+			b.script(`start("a", [{name: "w", locs: [], took: took(500), idle: true}], {member: {catalog: "x"}});`)
+			b.await("fake.briefPolls > 2", "true")
+			b.script(`start("b", [{name: "w", locs: [], took: [], running: 1, oldest_ms: 120000}], {member: {catalog: "x"}});`)
+			b.await(currentProblems, "w may be hung on b")
+		},
+		"200 nodes with 200 functions each": func(b *browser) {
+			b.script(`const entries = Array.from({length: 200}, (_, i) => ({name: "f" + i, locs: [], took: took(4), idle: true}));
+				const member = {catalog: "x", functions: entries.map(({name, locs}) => ({name, locs}))};
+				for (let i = 0; i < 200; i++) start("n" + i, [], {totals: entries, member});`)
+			b.await("fake.briefPolls > 50", "true")
+			b.script(`start("z", [], {state: "dead"});`)
+			b.await(currentProblems, "Node z is dead")
+		},
+	})
+}

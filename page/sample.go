@@ -13,7 +13,7 @@ import (
 	"github.com/mpreg/mpreg/internal/health"
 )
 
-// The limits of a sample. They allow about 40,000 registrations that are in use, or 100,000 different ones.
+// The limits of a sample. Replicas share their list of functions, so only registrations with recent calls count for each node.
 const (
 	maxSampleBytes   = 16 << 20 // before and after decompression
 	maxSampleValues  = 500_000  // one can take 2 bytes to send, and hundreds to hold

@@ -34,7 +34,7 @@ export const counters = /** @type {const} */ (["failed", "canceled", "late", "er
 
 /**
  * An entry of mpreg.activity.
- * @typedef {Counts & {name: string, locs: string[], running?: number, oldest_ms?: number, unknown?: boolean,
+ * @typedef {Counts & {name: string, locs: string[], running?: number, oldest_ms?: number, unknown?: boolean, idle?: boolean,
  *   lost?: string, lost_node?: string, lost_ms?: number, shards?: Activity[]}} Activity
  */
 
@@ -53,6 +53,14 @@ export const counters = /** @type {const} */ (["failed", "canceled", "late", "er
 
 const windowMS = 10_000; // that rates cover
 const maxGapMS = 30_000; // between polls; well below the minute without calls after which a node takes an entry for idle
+
+/**
+ * Reports whether an entry has no recent calls and nothing wrong, so that a node may omit it.
+ * @param {Activity} entry
+ */
+export function isIdle({ idle, failed, errors, lost, shards }) {
+  return Boolean(idle) && !failed && !errors && !lost && !shards?.length;
+}
 
 export class Monitor {
   /** @type {Status | undefined} */
@@ -79,6 +87,8 @@ export class Monitor {
   #previous;
   /** The time of that sample by the wall clock, which keeps running while the computer sleeps. */
   #sampledAt = 0;
+  /** @type {string | undefined} the digest of the node's functions at that time */
+  #catalog;
   /** @type {Interval[]} */
   #intervals = [];
   /** @type {Status[]} those of the current window, oldest first */
@@ -98,19 +108,19 @@ export class Monitor {
   /** Whether the node has responded, and rates need only another poll. */
   get warmingUp() { return this.#previous !== undefined && !this.measured; }
 
-  /** The headers for the next poll. The counters of idle entries cannot have changed since a recent one. */
-  get headers() {
-    const isRecent = this.#previous && Date.now() - this.#sampledAt < maxGapMS;
-    return isRecent ? { "mpreg.call.idle": "omit" } : undefined;
-  }
-
-  /** @param {Client} client calls this node */
-  async poll(client) {
+  /**
+   * @param {Client} client calls this node
+   * @param {Client} brief does too, and asks it to omit idle entries
+   * @param {string} [catalog] the digest of the node's functions
+   */
+  async poll(client, brief, catalog) {
+    const knowsIdle = this.#previous && catalog && catalog === this.#catalog && Date.now() - this.#sampledAt < maxGapMS;
+    this.#catalog = catalog;
     this.polled = performance.now();
     this.polling = true;
     try {
       this.#setStatus(/** @type {Status} */ (await client.call("mpreg.status")));
-      await this.#pollActivity(client);
+      await this.#pollActivity(client, knowsIdle ? brief : undefined);
       if (this.detailed) await this.#pollErrors(client);
       this.failure = undefined;
       this.failures = 0;
@@ -158,11 +168,30 @@ export class Monitor {
   }
 
   /** @param {Client} client */
-  async #pollActivity(client) {
+  async #fetchActivity(client) {
+    const args = this.detailed ? [new Keywords({ detail: true })] : [];
+    const list = /** @type {Activity[]} */ (await client.call("mpreg.activity", ...args));
+    return list.filter((entry) => !entry.name.startsWith("mpreg."));
+  }
+
+  /**
+   * Adds the omitted entries from the previous poll. Returns undefined if one of them has changed, by becoming idle.
+   * @param {Activity[]} list
+   */
+  #complete(list) {
+    const listed = new Set(list.map((entry) => keyOf(entry)));
+    const omitted = this.activity.filter((entry) => !listed.has(keyOf(entry)));
+    return omitted.every(isIdle) ? [...list, ...omitted] : undefined;
+  }
+
+  /**
+   * @param {Client} client
+   * @param {Client} [brief]
+   */
+  async #pollActivity(client, brief) {
     try {
-      const args = this.detailed ? [new Keywords({ detail: true })] : [];
-      const list = /** @type {Activity[]} */ (await client.call("mpreg.activity", ...args));
-      this.activity = list.filter((entry) => !entry.name.startsWith("mpreg."));
+      const completed = brief && this.#complete(await this.#fetchActivity(brief));
+      this.activity = completed ?? await this.#fetchActivity(client);
       this.activityFailure = undefined;
     } catch (e) {
       const failure = /** @type {CallError} */ (e);
@@ -183,7 +212,7 @@ export class Monitor {
       for (const shard of entry.shards ?? []) entries.set(keyOf(entry, shard), shard);
     }
     const previous = this.#previous;
-    this.#previous = { time, entries: new Map([...(previous?.entries ?? []), ...entries]) }; // with the omitted ones
+    this.#previous = { time, entries };
     this.#sampledAt = Date.now();
     if (!previous) return;
     const increases = new Map([...entries].map(([key, counts]) => [key, increase(previous.entries.get(key), counts)]));

@@ -1,7 +1,7 @@
 // @ts-check
 // Sends what the page has read to its node, which finds the problems in it. See internal/diagnosis for the format.
 
-import { counters } from "./monitor.mjs";
+import { counters, isIdle } from "./monitor.mjs";
 import { codes } from "./mpreg.mjs";
 import { reachable } from "./watch.mjs";
 
@@ -38,9 +38,12 @@ import { reachable } from "./watch.mjs";
 const endpoint = new URL("problems", import.meta.url);
 const timeoutMS = 5000;
 
+/** Whether a sample has been too large. Idle entries serve only as baselines for latency, so the next ones omit them. */
+let omitsIdle = false;
+
 /**
  * Returns the problems of a snapshot, and the questions that it raises.
- * @param {Snapshot} snapshot
+ * @param {Pick<Snapshot, "members" | "monitors">} snapshot
  * @param {FollowUp} answers to the previous questions
  * @param {string} [token]
  * @returns {Promise<Report>}
@@ -54,6 +57,10 @@ export async function findProblems({ members, monitors }, answers, token) {
   const headers = { "Content-Type": "application/gzip", ...(token && { Authorization: `Bearer ${token}` }) };
   const response = await fetch(endpoint, { method: "POST", headers, body, signal: AbortSignal.timeout(timeoutMS) });
   if (response.ok) return response.json();
+  if (response.status === 413 && !omitsIdle) {
+    omitsIdle = true;
+    return findProblems({ members, monitors }, answers, token);
+  }
   const plain = response.headers.get("Content-Type")?.startsWith("text/plain"); // a proxy may send a page
   throw new Error(plain ? (await response.text()).trim() : `HTTP ${response.status}`);
 }
@@ -84,7 +91,8 @@ export async function followUp({ describe = [], witness }, watch) {
 function node(member, monitor) {
   const known = { member: { ...member, functions: undefined }, errors: monitor?.errors };
   if (!monitor || !reachable(member)) return known;
-  const { status, activity, failure } = monitor;
+  const { status, failure } = monitor;
+  const activity = omitsIdle ? monitor.activity.filter((entry) => !isIdle(entry)) : monitor.activity;
   return {
     ...known, status, activity, seconds: monitor.measured ? monitor.seconds : 0,
     increase: activity.filter((entry) => !("recent" in entry)) // only older nodes do not report their recent calls

@@ -71,10 +71,11 @@ export class Watch {
     await Promise.race([all, new Promise((resolve) => setTimeout(resolve, patience))]);
   }
 
-  async #ask({ id }) {
+  async #ask({ id, catalog }) {
     const monitor = this.monitors.get(id) ?? new Monitor();
     this.monitors.set(id, monitor);
-    await monitor.poll(this.client(id, { timeout: 3000, headers: monitor.headers }));
+    const brief = this.client(id, { timeout: 3000, headers: { "mpreg.call.idle": "omit" } });
+    await monitor.poll(this.client(id, { timeout: 3000 }), brief, catalog);
     return monitor;
   }
 

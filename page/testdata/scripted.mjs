@@ -13,6 +13,8 @@ export class Keywords {
 
 const fake = {
   polls: 0,
+  /** The calls of mpreg.activity that have omitted idle entries. */
+  briefPolls: 0,
   /** The calls that were denied, as "function on node". */
   denials: [],
   /**
@@ -66,10 +68,12 @@ const functions = {
 
 export class Cluster {
   #node;
+  #headers;
 
-  with({ node }) {
+  with({ node, headers }) {
     const view = new Cluster();
     view.#node = node;
+    view.#headers = headers;
     return view;
   }
 
@@ -82,7 +86,12 @@ export class Cluster {
       fail(codes.permissionDenied, `${name} is denied`);
     }
     if (keywords && node.version !== "current") fail(codes.invalidArgument, "unexpected keyword argument");
-    return structuredClone(functions[name](node, keywords));
+    let result = functions[name](node, keywords);
+    if (name === "mpreg.activity" && this.#headers?.["mpreg.call.idle"]) {
+      fake.briefPolls++;
+      result = result.filter((entry) => !entry.idle);
+    }
+    return structuredClone(result);
   }
 
   close() {}
