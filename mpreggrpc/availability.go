@@ -2,6 +2,7 @@ package mpreggrpc
 
 import (
 	"context"
+	"errors"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -68,7 +69,10 @@ func (e endpoint) isLacking(ctx context.Context) bool {
 	}
 	name := functionName(e.path)
 	service, _, _ := strings.Cut(name, "/")
-	functions, _ := mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client.With(mpreg.Header(wire.HeaderPrefix, service+"/")), "mpreg.functions")
+	functions, err := mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client.With(mpreg.Header(wire.HeaderPrefix, service+"/")), "mpreg.functions")
+	if errors.Is(err, mpreg.ResourceExhausted) { // the call may have no room for another header
+		functions, _ = mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client, "mpreg.functions")
+	}
 	lacking := slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return strings.HasPrefix(f.Name, service+"/") }) &&
 		!slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return f.Name == name })
 	e.slot().Store(&observation{endpoint: e, at: time.Now(), lacking: lacking})

@@ -23,7 +23,7 @@ func SelectionOf(headers map[string]string) Selection {
 	if digests, ok := headers[wire.HeaderCatalogs]; ok && s.prefix == "" {
 		s.known = make(map[string]bool)
 		for digest := range strings.SplitSeq(digests, ",") {
-			s.known[digest] = true
+			s.known[strings.TrimSpace(digest)] = true
 		}
 	}
 	return s

@@ -14,6 +14,9 @@ const (
 	// historyTTL is how long the history keeps an offer that nobody provides or calls.
 	historyTTL = 12 * time.Hour
 
+	// keptOutages is how many of the latest offers without a provider outlive historyTTL, for callers such as nightly jobs.
+	keptOutages = 512
+
 	// maxTombstones limits the hashes that outlive the history. Beyond it, the oldest are dropped.
 	maxTombstones = 8192
 
@@ -24,21 +27,26 @@ const (
 	startSpread = 2 * time.Second
 )
 
-// Forget drops from the history what has been provided again or replaced, and what is older than historyTTL. It keeps
-// the functions whose calls find no provider.
+// instanceKeys are the keys of the resources that identify a process, and not its data.
+var instanceKeys = []string{"host", "hostname", "instance", "ip", "node", "pod", "release", "version"}
+
+// Forget drops the offers that are older than historyTTL. It keeps the latest outages, and the functions whose calls find
+// no provider.
 func (r *Record) Forget() {
 	var dropped []*formerOffer
 	var hashes []uint64
 	present := r.newPresence()
-	for _, o := range r.formerOffers(AnyFunction) {
-		age := time.Since(o.since)
-		if age < reportTTL || r.node.Failures.Unroutable(o.function) {
+	outages := 0
+	for _, o := range slices.Backward(r.formerOffers(AnyFunction)) {
+		if time.Since(o.since) < historyTTL || r.node.Failures.Unroutable(o.function) {
 			continue
 		}
-		if age >= historyTTL || present.supersedes(o) {
-			dropped = append(dropped, o)
-			hashes = present.appendTombstones(hashes, o)
+		if outages < keptOutages && !present.supersedes(o) {
+			outages++
+			continue
 		}
+		dropped = append(dropped, o)
+		hashes = present.appendTombstones(hashes, o)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +98,11 @@ func (p presence) of(function string) map[string]bool {
 }
 
 // replaces reports whether a lost resource of o has a successor: a live provider's resource with the same key, which was
-// new at about that time. A deployment turns host=a into host=b, whereas a lost shard=3 has only its older siblings.
+// new at about that time. Only instanceKeys qualify, because a new shard=3 does not replace a lost shard=2.
 func (p presence) replaces(o *formerOffer, resource string) bool {
+	if !slices.Contains(instanceKeys, keyOf(resource)) {
+		return false
+	}
 	notBefore := o.since
 	if o.cause != wire.NodeDied {
 		notBefore = notBefore.Add(-replacementLead)

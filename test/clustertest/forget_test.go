@@ -67,11 +67,30 @@ func TestReplacedHostIsNoLostShard(t *testing.T) {
 	})
 }
 
+func TestNewShardReplacesNoLostShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := withResources(t, 3, func(int, *mpreg.Server) {})
+		testkit.Pass(5 * time.Second)
+		c.Node(1).Kill()
+		testkit.Pass(5 * time.Second)
+		testkit.Must(t, c.Node(2).Server().SetResources("host=3", "shard=2", "shard=3"))
+		testkit.Pass(5 * time.Second)
+		if got := lostShards(c.Node(0).Server()); !slices.Contains(got, "shard=1") {
+			t.Errorf("the lost shards are %q, want shard=1 among them", got)
+		}
+	})
+}
+
 func TestForgottenFunctionIsStillAnOutage(t *testing.T) {
 	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
-		c := withResources(t, 2, func(start int, s *mpreg.Server) { s.MustRegister(fmt.Sprint("v", start), func() {}, "eu") })
+		c := withResources(t, 3, func(start int, s *mpreg.Server) { s.MustRegister(fmt.Sprint("v", start), func() {}, "eu") })
 		c.Node(1).Kill()
+		for i := range 510 { // with f and v3, these are the latest outages
+			c.Node(2).Server().MustRegister(fmt.Sprint("later", i), func() {})
+		}
+		testkit.Pass(time.Minute)
+		c.Node(2).Kill()
 		testkit.Pass(13 * time.Hour)
 		for _, call := range []struct {
 			function string
@@ -79,12 +98,16 @@ func TestForgottenFunctionIsStillAnOutage(t *testing.T) {
 			outage   bool
 		}{
 			{"v2", nil, true}, {"v2", []string{"eu", "shard=1"}, true}, {"f", []string{"shard=1"}, true},
-			{"v3", nil, false}, {"v2", []string{"us"}, false}, {"f", []string{"shard=2"}, false},
+			{"v3", nil, true}, {"v4", nil, false}, {"v2", []string{"us"}, false}, {"f", []string{"shard=3"}, false},
 		} {
 			_, err := c.Node(0).Server().Client().With(mpreg.At(call.locs...)).Call(t.Context(), call.function)
 			if e, ok := errors.AsType[*mpreg.Error](err); !ok || (e.Details["lost"] == true) != call.outage {
 				t.Errorf("%+v: got %v", call, err)
 			}
+		}
+		isLost := func(a mpreg.Activity) bool { return a.Name == "v3" && a.Lost == "died" }
+		if got := c.Node(0).Server().Activity(); !slices.ContainsFunc(got, isLost) {
+			t.Errorf("a recent outage is not listed as one: %+v", got)
 		}
 	})
 }
@@ -123,8 +146,8 @@ func TestHeapReturnsAfterRestarts(t *testing.T) {
 		testkit.Pass(24 * time.Hour)
 		after := heap()
 		t.Logf("heap: %.2f MiB at the start, %.2f after the restarts, %.2f a day later", before, peak, after)
-		if after > before+2.5 { // tombstones remain, and so do the buffers that large catalogs have grown
-			t.Error("the heap has grown by more than 2.5 MiB")
+		if after > before+5 { // of about 85; the latest outages remain, and so do the buffers that large catalogs have grown
+			t.Error("the heap has grown by more than 5 MiB")
 		}
 	})
 }
