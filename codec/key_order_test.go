@@ -1,4 +1,4 @@
-package cborext_test
+package codec_test
 
 import (
 	"fmt"

@@ -28,6 +28,8 @@ const (
 	functions = 200 // of each service
 )
 
+func TestMain(m *testing.M) { testkit.Main(m) }
+
 func TestGrowth(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for size := range strings.SplitSeq(*sizes, ",") {

@@ -52,6 +52,6 @@ func Rename(from, to string) error {
 		if runtime.GOOS != "windows" || !mayBeOpen || time.Now().After(deadline) {
 			return err
 		}
-		time.Sleep(retryDelay)
+		time.Sleep(retryDelay) //nolint:forbidigo // Windows has no event for the closing of a file
 	}
 }

@@ -39,6 +39,8 @@ func Child(ctx context.Context, steps ...string) *exec.Cmd {
 
 // RunChild performs the steps of [ChildArgs] and exits, if this process is such a child. [Main] calls it. A TestMain
 // that creates files calls it earlier.
+//
+//nolint:revive // it is the main function of the child
 func RunChild() {
 	if len(os.Args) < 2 || os.Args[1] != childFlag {
 		return
@@ -85,7 +87,7 @@ func saveCredentials(dir, pid string) error {
 func exitOnFile(name string) {
 	for range time.Tick(10 * time.Millisecond) {
 		if _, err := os.Stat(name); err == nil {
-			os.Exit(0)
+			os.Exit(0) //nolint:revive // only a child runs it
 		}
 	}
 }
