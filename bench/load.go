@@ -99,7 +99,8 @@ func offer(ctx context.Context, ops []operation, rate float64, span time.Duratio
 // pace sends to calls at a rate per second, at least once.
 func pace(ctx context.Context, calls chan<- struct{}, rate float64, span time.Duration) error {
 	start := time.Now()
-	tick, err := newTicker(offerInterval)
+	interval := min(time.Duration(float64(time.Second)/rate), span)
+	tick, err := newTicker(max(offerInterval, interval)) // needless ticks would count as CPU time of the calls
 	if err != nil {
 		return err
 	}

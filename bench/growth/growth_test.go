@@ -64,6 +64,8 @@ func measure(t *testing.T, n int) {
 	ui := viewer{t: t, client: c.Node(0).Server().Client()}
 	report("first refresh of the UI, MB", ui.refresh()/1e6)
 	report("later refreshes, MB", ui.refresh()/1e6)
+	testkit.Pass(time.Minute) // unused connections close
+	report("idle CPU two minutes after calls, ms/s", idleCPU(20*time.Second)/float64(n))
 }
 
 func start(t *testing.T, n int) *mpregtest.Cluster {
