@@ -430,7 +430,7 @@ func TestInvalidRegistrations(t *testing.T) {
 
 func TestConnUsesClientOfContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCluster(t, 1, service{unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) {
+		c := newCluster(t, 2, service{unary: func(context.Context, *pb.SimpleRequest) (*pb.SimpleResponse, error) {
 			return &pb.SimpleResponse{Username: "ada"}, nil
 		}})
 		ctx := mpreg.NewContext(t.Context(), c.Client())
