@@ -68,8 +68,8 @@ func (c *runCommand) Run(ctx context.Context, std stdio) error {
 	if err != nil {
 		return usageError{c.failed(err, true)}
 	}
-	for _, field := range requestfile.UnknownFields(data) {
-		c.warn(std.err, fmt.Sprintf("%s: ignoring unknown field %s%s", c.name(), field, field.Question()))
+	for _, field := range requestfile.IgnoredFields(data) {
+		c.warn(std.err, c.name()+": "+field.Warning())
 	}
 	if c.Explain {
 		return c.explain(ctx, std.out, request)

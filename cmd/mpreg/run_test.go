@@ -168,10 +168,10 @@ func TestRunAcceptsBOMAndCRLF(t *testing.T) {
 func TestRunWarns(t *testing.T) {
 	url := startNode(t, nil)
 	for output, warnings := range map[string]string{
-		"text": `mpreg: standard input: ignoring unknown field "stream"
+		"text": `mpreg: standard input: ignoring field "stream": mpreg run prints only whole results; remove it, or use mpreg call --stream
 mpreg: standard input: ignoring unknown field "cmds[0].loc": did you mean "locs"?
 `,
-		"json": `{"warning":"standard input: ignoring unknown field \"stream\""}
+		"json": `{"warning":"standard input: ignoring field \"stream\": mpreg run prints only whole results; remove it, or use mpreg call --stream"}
 {"warning":"standard input: ignoring unknown field \"cmds[0].loc\": did you mean \"locs\"?"}
 `,
 	} {

@@ -16,7 +16,7 @@ type Trace struct {
 // newTrace drops an invalid state, and returns the zero Trace for an invalid parent.
 func newTrace(parent, state string) Trace {
 	switch {
-	case !validTraceparent(parent):
+	case !ValidTraceparent(parent):
 		return Trace{}
 	case !validTracestate(state):
 		return Trace{Parent: parent}
@@ -72,9 +72,9 @@ func (t *Trace) Headers(headers map[string]string) map[string]string {
 	return headers
 }
 
-// validTraceparent reports whether s consists of a version, trace ID, span ID and flags. Versions
+// ValidTraceparent reports whether s consists of a version, trace ID, span ID and flags. Versions
 // after 00 may have more fields.
-func validTraceparent(s string) bool {
+func ValidTraceparent(s string) bool {
 	const size = len("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
 	if len(s) < size || len(s) > wire.MaxName || s[2] != '-' || s[35] != '-' || s[52] != '-' {
 		return false

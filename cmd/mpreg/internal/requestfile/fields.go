@@ -3,39 +3,31 @@ package requestfile
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/nearest" //nolint:depguard // suggests names as a node does
 )
 
-// The fields of a request and its commands, as in docs/protocol/json.md. Fields that
-// ask for further messages besides the response are left out, because this
-// command does not read such messages.
+// The fields of a request and its commands, as in docs/protocol/json.md.
 var (
 	requestFields = []string{
 		"role", "u", "cmds", "refs", "return", "timeout_ms", "traceparent", "headers", "cluster_id", "node",
 		"return_intermediate_results", "include_execution_summary", "wait_for_route", "hedge", "hedge_ms",
 	}
-	commandFields = []string{
-		"name", "fun", "args", "kwargs", "locs", "refs", "prefer", "key", "at_each", "for_each", "require_shards", "optional",
-		"after", "item_paths", "defaults",
-	}
+	optionFields  = []string{"prefer", "key", "at_each", "for_each", "require_shards", "optional", "after", "item_paths", "defaults"}
+	commandFields = slices.Concat([]string{"name", "fun", "args", "kwargs", "locs", "refs", "target_cluster"}, optionFields)
 )
 
-// UnknownFields lists the fields of a request that have no effect. Nodes ignore
-// unknown fields, as newer clients may send them. But a field in a file may be
-// a typing error.
-func UnknownFields(data []byte) []UnknownField {
-	request := object(Body(data))
-	var commands []map[string]json.RawMessage
-	_ = json.Unmarshal(request["cmds"], &commands) // it was parsed before
-	list := unknown(request, requestFields, "")
-	for i, command := range commands {
-		list = append(list, unknown(command, commandFields, fmt.Sprintf("cmds[%d].", i))...)
-	}
-	return list
+const streamAdvice = "mpreg run prints only whole results; remove it, or use mpreg call --stream"
+
+// unsupportedFields has advice for the request fields of the protocol that do nothing in a file.
+var unsupportedFields = map[string]string{
+	"stream":       streamAdvice,
+	"window":       streamAdvice,
+	"window_bytes": streamAdvice,
+	"events":       "remove it, and use --timeline to record the events",
+	"on_behalf_of": "only a worker can use it; remove it",
 }
 
 // Body returns the request itself, which older clients have in a member rpc.
@@ -52,40 +44,24 @@ func object(data []byte) (fields map[string]json.RawMessage) {
 	return fields
 }
 
-func unknown(fields map[string]json.RawMessage, known []string, at string) []UnknownField {
-	has := func(name string) bool {
-		for other := range fields {
-			if strings.EqualFold(name, other) {
-				return true
-			}
-		}
-		return false
-	}
-	missing := slices.DeleteFunc(slices.Clone(known), has)
-	var list []UnknownField
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		same := func(other string) bool { return strings.EqualFold(name, other) }
-		if !slices.ContainsFunc(known, same) {
-			list = append(list, UnknownField{at, name, meantField(name, missing)})
-		}
-	}
-	return list
+// An IgnoredField is a field of a request that has no effect.
+type IgnoredField struct {
+	at, name string // at is the path of the field's object, such as "cmds[0]."
+	advice   string // advice gives the reason and the remedy; it is empty if the name is unknown
+	meant    string // meant is the field that an unknown name most likely means, or ""
 }
 
-// UnknownField is a field of a request that has no effect.
-type UnknownField struct {
-	at, name string // at is the place of its object, such as "cmds[0]."
-	meant    string // the field of the same object that the name most likely means, or ""
-}
+func (f IgnoredField) String() string { return fmt.Sprintf("%q", f.at+f.name) }
 
-func (f UnknownField) String() string { return fmt.Sprintf("%q", f.at+f.name) }
-
-// Question asks whether another field was meant, if there is one that is like it.
-func (f UnknownField) Question() string {
-	if f.meant == "" {
-		return ""
+// Warning names the field, and says what to do about it.
+func (f IgnoredField) Warning() string {
+	switch {
+	case f.advice != "":
+		return fmt.Sprintf("ignoring field %s: %s", f, f.advice)
+	case f.meant != "":
+		return fmt.Sprintf("ignoring unknown field %s: did you mean %q?", f, f.meant)
 	}
-	return fmt.Sprintf(": did you mean %q?", f.meant)
+	return fmt.Sprintf("ignoring unknown field %s: remove it, or see docs/protocol/json.md for the valid fields", f)
 }
 
 // meantField returns the field that a name most likely means, or "". Many fields have
