@@ -8,10 +8,12 @@ import (
 	"io"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/registry/contract"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -153,6 +155,9 @@ func (p incompatibility) asError(fn string, nodes []string) *Error {
 	e.Details = map[string]any{"nodes": nodes}
 	if p.Field != "" {
 		e.Details["field"] = p.Field
+	}
+	if strings.HasPrefix(p.Field, "result") {
+		e.Details[rpcerr.DetailBadResult] = true
 	}
 	return e.at("", fn, nodes[0])
 }

@@ -1,6 +1,7 @@
 package mpreg
 
 import (
+	"errors"
 	"reflect"
 
 	"github.com/mpreg/mpreg/codec"
@@ -56,6 +57,9 @@ func (r *Request) checkTypes(c codec.Codec, encoded []wire.Command) error {
 	}
 	for i := range commands {
 		defaults, err := checker.Check(&commands[i])
+		if _, ok := errors.AsType[*graphtype.ReferenceError](err); ok {
+			return newResultError(InvalidArgument, ExecutedNo, "%w", err).at(encoded[i].Name, encoded[i].Function, "")
+		}
 		if err != nil {
 			return newError(InvalidArgument, ExecutedNo, "%w", err).at(encoded[i].Name, encoded[i].Function, "")
 		}

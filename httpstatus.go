@@ -18,17 +18,20 @@ import (
 //	401  Unauthenticated
 //	403  PermissionDenied
 //	404  NotFound that a function has returned, as for a missing record
-//	413  ResourceExhausted for a limit on size, and http.MaxBytesError
+//	413  ResourceExhausted for a limit on the size of a request, and http.MaxBytesError
 //	421  WrongCluster
 //	422  an application's own code
 //	429  any other ResourceExhausted
-//	500  Failed, Internal, and errors without a code
+//	500  Failed, Internal, errors without a code, and errors about a result
 //	503  Unavailable, Canceled, and NotFound for a function that has no provider
 //	504  DeadlineExceeded
 //
-// The node's own HTTP routes differ in one case: they respond with 404 for a function that has no
-// provider, because the caller named that function in the URL. HTTPStatus returns 503, because to
-// the users of your handler a missing provider means that a service is down.
+// An error is about a result if that cannot be decoded, is too large, lacks a part that another
+// command refers to, or is not in the [Response]. Your users cannot correct any of those.
+//
+// The node's own HTTP routes differ in two cases, because there the caller has chosen the functions.
+// An error about a result gets the status of its code, and a function that has no provider gets 404.
+// To the users of your handler, a missing provider means that a service is down.
 func HTTPStatus(err error) int {
 	if err == nil {
 		return http.StatusOK
@@ -39,6 +42,9 @@ func HTTPStatus(err error) int {
 	e, ok := rpcerr.Find(err)
 	if !ok {
 		e = &rpcerr.Error{Code: codeOfPlainError(err)}
+	}
+	if e.IsAboutResult() {
+		return http.StatusInternalServerError
 	}
 	neverProvided := e.Code == rpcerr.NotFound && e.ExecutedAtSource() == rpcerr.ExecutedNo
 	if neverProvided || e.ProviderIsDown() {
@@ -59,4 +65,11 @@ func codeOfPlainError(err error) rpcerr.Code {
 		return rpcerr.Canceled
 	}
 	return apperr.CodeFor(err)
+}
+
+// newResultError is like newError for an error about a result, for which [HTTPStatus] returns 500.
+func newResultError(code Code, executed Executed, format string, args ...any) *Error {
+	e := newError(code, executed, format, args...)
+	e.Details = map[string]any{rpcerr.DetailBadResult: true}
+	return e
 }

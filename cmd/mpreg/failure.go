@@ -127,8 +127,10 @@ func (f *callFailure) write(w io.Writer) {
 		}
 	}
 	line("error: ", e.Message)
+	details := maps.Clone(e.Details)
+	delete(details, detailBadResult)
 	width := minFactWidth
-	for key := range e.Details {
+	for key := range details {
 		if n := screen.Cells(screen.Printable(key)); n <= maxFactWidth {
 			width = max(width, n)
 		}
@@ -149,8 +151,8 @@ func (f *callFailure) write(w io.Writer) {
 		executed += ", but other commands of the request may have run"
 	}
 	fact("executed", executed)
-	for _, key := range slices.Sorted(maps.Keys(e.Details)) {
-		fact(key, detail(key, e.Details[key]))
+	for _, key := range slices.Sorted(maps.Keys(details)) {
+		fact(key, detail(key, details[key]))
 	}
 	fact("hint", f.hint(e))
 	_, _ = w.Write(text.Bytes()) // there is nowhere to report a failure
@@ -234,6 +236,7 @@ func newJSONError(e *mpreg.Error) jsonError {
 		}
 	}
 	maps.Copy(details, e.Details)
+	delete(details, detailBadResult)
 	return jsonError{Code: int(e.Code), Name: e.Code.String(), Message: e.Message, Details: details}
 }
 
@@ -255,3 +258,6 @@ func (t *target) warn(w io.Writer, text string) {
 	}
 	fmt.Fprintf(w, "mpreg: %s\n", screen.Printable(text))
 }
+
+// detailBadResult is not printed. It exists for [mpreg.HTTPStatus], and adds nothing to the message.
+const detailBadResult = "bad_result"

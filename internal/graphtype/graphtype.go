@@ -88,12 +88,22 @@ func (c *Checker) Check(cmd *Command) (defaults map[string]wire.Default, err err
 			err = c.checkUse(cmd, ref.Pointer, got.typ)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s, from command %q: %w", describe(ref.Pointer), ref.Command, err)
+			return nil, &ReferenceError{pointer: ref.Pointer, command: ref.Command, cause: err}
 		}
 		defaults = c.withDefault(defaults, ref.Pointer, got)
 		defaults = c.withDefault(defaults, wire.ListPath, list)
 	}
 	return defaults, nil
+}
+
+// A ReferenceError reports that the type of a result does not fit a reference to it.
+type ReferenceError struct {
+	pointer, command string
+	cause            error
+}
+
+func (e *ReferenceError) Error() string {
+	return fmt.Sprintf("%s, from command %q: %v", describe(e.pointer), e.command, e.cause)
 }
 
 // resolve returns the part of a result that a reference selects. If that belongs to an element, it also returns the list.

@@ -147,7 +147,7 @@ func (s *splicer) encodeList(b *Binding, c codec.Codec, elements []Override) (
 	}
 	s.listBytes, s.holes = s.listBytes+len(list), s.holes+len(leased)
 	if s.max > 0 && s.listBytes > s.max || s.holes > maxReferences {
-		return nil, nil, nil, s.tooLargeError()
+		return nil, nil, nil, s.tooLargeError(true)
 	}
 	return list, leased, Locate(codec.Raw(c, list), paths), nil
 }

@@ -58,11 +58,11 @@ const maxReferences = 1 << 18
 
 // Error detail keys, in addition to those of package rpcerr.
 const (
-	detailCycle      = "cycle"            // []string: each command uses the next, the last uses the first
-	detailDuplicates = "duplicates"       // []string: the names given more than once
-	detailPlace      = rpcerr.DetailPlace // the argument path, as a JSON pointer
-	detailReference  = "reference"        // the referenced command
-	detailPath       = "path"             // []string: the path within its result
+	detailCycle      = "cycle"                // []string: each command uses the next, the last uses the first
+	detailDuplicates = "duplicates"           // []string: the names given more than once
+	detailPlace      = rpcerr.DetailPlace     // the argument path, as a JSON pointer
+	detailReference  = rpcerr.DetailReference // the referenced command
+	detailPath       = "path"                 // []string: the path within its result
 )
 
 // Mode selects how commands refer to results. The zero value is Names.

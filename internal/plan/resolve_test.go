@@ -181,8 +181,11 @@ func TestMaxValue(t *testing.T) {
 	}
 	for _, limit := range []int{1, 3, 8, 9, 15} {
 		_, err := fill(limit, 1, `12345`)
-		checkRejected(t, err, rpcerr.ResourceExhausted,
-			details{"command": "b", "limit": "value_bytes", "max": int64(limit)}, `"b"`, strconv.Itoa(limit))
+		wantDetails := details{"command": "b", "limit": "value_bytes", "max": int64(limit)}
+		if limit > 3 { // the literal parts alone exceed the smaller limits
+			wantDetails["bad_result"] = true
+		}
+		checkRejected(t, err, rpcerr.ResourceExhausted, wantDetails, `"b"`, strconv.Itoa(limit))
 	}
 	// An argument that stays as it came is not built either.
 	if args, err := fill(1, 2, `{"z":1}`); err != nil || args[0].String() != `["a.x","a.y"]` {
@@ -200,7 +203,7 @@ func TestDoubling(t *testing.T) {
 	p := newPlan(t, plan.Names, cmds...)
 	p.SetMaxValue(1 << 20)
 	_, err := run(p, cmds)
-	checkRejected(t, err, rpcerr.ResourceExhausted, details{"command": "c16", "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
+	checkRejected(t, err, rpcerr.ResourceExhausted, details{"command": "c16", "bad_result": true, "limit": "value_bytes", "max": int64(1 << 20)}, `"c16"`)
 }
 
 func TestResolveKeepsBytes(t *testing.T) {

@@ -123,7 +123,7 @@ func TestResolveValidatesForwardedResults(t *testing.T) {
 	}
 	_, _, _, err = p.ResolveCommand(2, resultsOf(lease(0), raw(`{"y":12345}`)))
 	checkRejected(t, err, rpcerr.ResourceExhausted,
-		details{"command": "out", "limit": "value_bytes", "max": int64(7)}, `"out"`, "7")
+		details{"command": "out", "bad_result": true, "limit": "value_bytes", "max": int64(7)}, `"out"`, "7")
 }
 
 func TestSpliceErrors(t *testing.T) {
@@ -168,7 +168,7 @@ func TestSpliceErrors(t *testing.T) {
 		"still a lease":         {splices: list(splice), fetched: []plan.Part{{Value: lease(0), OK: true}}, code: rpcerr.Internal, details: bad, message: "fetched"},
 		"no such part":          {splices: list(splice), fetched: []plan.Part{{}}, code: rpcerr.InvalidArgument, details: where, message: `the result of "in" has no value at "/x/0"`},
 		"can't be put there":    {splices: list(splice), fetched: []plan.Part{{Value: encode(t, codec.CBOR{}, math.Inf(1)), OK: true}}, code: rpcerr.InvalidArgument, details: where, message: "to json"},
-		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: rpcerr.ResourceExhausted, details: details{"command": "out", "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
+		"more than may be made": {splices: list(splice, at(0, 3, 4), key("k", 1, 5)), limit: 16, code: rpcerr.ResourceExhausted, details: details{"command": "out", "bad_result": true, "limit": "value_bytes", "max": int64(16)}, message: "16 bytes"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {

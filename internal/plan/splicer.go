@@ -161,20 +161,21 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 			size -= bindings[n].Span.End - bindings[n].Span.Start
 		}
 	}
+	literalFits := size <= s.max
 	for n := range bindings {
 		if !parts[n].OK || s.leases && parts[n].leased() {
 			continue
 		}
 		c, err := wire.Convert(parts[n].Value, v.Codec(), s.remaining-size)
 		if errors.Is(err, wire.ErrTooLarge) {
-			return 0, s.tooLargeError()
+			return 0, s.tooLargeError(literalFits)
 		}
 		if err != nil {
 			return 0, s.conversionError(&bindings[n], v.Codec(), err)
 		}
 		parts[n].Value = c
 		if len(c.Bytes()) > s.remaining-size {
-			return 0, s.tooLargeError()
+			return 0, s.tooLargeError(literalFits)
 		}
 		size += len(c.Bytes())
 	}
@@ -182,12 +183,17 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 	return size, nil
 }
 
-func (s *splicer) tooLargeError() error {
-	return rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe,
+// tooLargeError reports arguments that exceed the limit. The results are the cause only if the caller's own part fits.
+func (s *splicer) tooLargeError(literalFits bool) error {
+	e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedMaybe,
 		"command %q: arguments exceed %d bytes after resolving references; use fewer references or select smaller fields",
 		s.command, s.max).
 		WithCommand(s.command).
 		WithDetail(rpcerr.DetailLimit, "value_bytes").WithDetail(rpcerr.DetailMax, int64(s.max))
+	if literalFits {
+		return e.AboutResult()
+	}
+	return e
 }
 
 // OmittedHint ends the message about a missing field. Such a reference works until the field is first empty.

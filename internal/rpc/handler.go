@@ -161,12 +161,12 @@ func (p *Peer) Oversized(_ link.Kind, frame []byte, size int64) {
 	switch head.Kind {
 	case wire.KindResult, wire.KindError:
 		e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "response of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
-		p.endCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes"))
+		p.endCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes").AboutResult())
 	case wire.KindHello:
 		p.Reject(rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedNo, "HELLO of %d bytes exceeds the receiver's limit; raise Config.MaxMessageBytes", size))
 	case wire.KindItem:
 		e := rpcerr.New(rpcerr.ResourceExhausted, rpcerr.ExecutedYes, "stream item of %d bytes exceeds the receiver's limit; raise WithMaxMessageBytes or Config.MaxMessageBytes", size)
-		p.failCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes"))
+		p.failCall(head.ID, e.WithDetail(rpcerr.DetailLimit, "message_bytes").AboutResult())
 	default:
 		if p.oversized.CompareAndSwap(false, true) {
 			p.warn("oversized frame discarded (logged once per connection)", "kind", head.Kind.String(), "bytes", size)

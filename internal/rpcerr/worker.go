@@ -15,5 +15,10 @@ func FromWorker(reported *Error) *Error {
 	if len(e.Details) == 0 {
 		e.Details = nil
 	}
+	// The SDKs check the size of a result themselves. Unlike a node's error that a function has passed on,
+	// theirs has no execution status.
+	if e.Details[DetailLimit] == "message_bytes" && reported.ExecutedOmitted && e.Details[DetailCause] == nil {
+		return e.AboutResult()
+	}
 	return e
 }

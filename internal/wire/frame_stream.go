@@ -17,7 +17,11 @@ func (f *Frame) item(kind FrameKind, id uint64, item codec.Value, limit int64) e
 		return f.abort(errorf(rpcerr.Internal, "cannot encode stream item: %v", err))
 	}
 	if limit > 0 && int64(f.Size()) > limit {
-		return f.abort(itemTooLarge(limit))
+		e := itemTooLarge(limit)
+		if kind == KindItem { // an item of an input stream is an argument
+			e = e.AboutResult()
+		}
+		return f.abort(e)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (s *ItemStream) Append(dst []byte, n int64, item codec.Value) ([]byte, erro
 	dst, err := finishWithItem(dst, start, item, s.Attach, s.MaxBytes)
 	switch {
 	case errors.Is(err, ErrTooLarge):
-		return dst, itemTooLarge(s.MaxBytes)
+		return dst, itemTooLarge(s.MaxBytes).AboutResult()
 	case err != nil:
 		return dst, errorf(rpcerr.Internal, "cannot encode stream item as JSON: %v", err).WithCommand(s.Command)
 	}

@@ -103,7 +103,7 @@ func (b *limitedWriter) reserve(n int) bool {
 
 func responseTooLarge(limit int64) *rpcerr.Error {
 	return limitError("message_bytes", limit,
-		"response exceeds the message size limit of %d bytes; request fewer or smaller results", limit)
+		"response exceeds the message size limit of %d bytes; request fewer or smaller results", limit).AboutResult()
 }
 
 func (b *limitedWriter) literal(s string) {

@@ -125,7 +125,7 @@ func TestResponseLimit(t *testing.T) {
 		if !ok || e.Code != rpcerr.ResourceExhausted {
 			t.Fatalf("limit %d of %d: got %v", limit, len(whole), err)
 		}
-		if diff := cmp.Diff(map[string]any{"limit": "message_bytes", "max": limit}, e.Details); diff != "" {
+		if diff := cmp.Diff(map[string]any{"bad_result": true, "limit": "message_bytes", "max": limit}, e.Details); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
 		}
 	})

@@ -75,7 +75,7 @@ func TestAppendItemLimit(t *testing.T) {
 		if !ok || e.Code != rpcerr.ResourceExhausted {
 			t.Fatalf("got %v, want resource_exhausted", err)
 		}
-		if diff := cmp.Diff(map[string]any{"limit": "message_bytes", "max": size - 1}, e.Details); diff != "" {
+		if diff := cmp.Diff(map[string]any{"bad_result": true, "limit": "message_bytes", "max": size - 1}, e.Details); diff != "" {
 			t.Fatalf("(-want +got):\n%s", diff)
 		}
 	})

@@ -117,7 +117,7 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 		return route.HashKey(key), nil
 	}
 	if err := part.Err(); err != nil {
-		return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot take a routing key from %s: %v", ref, err)
+		return 0, unusableResult("cannot take a routing key from %s: %v", ref, err)
 	}
 	if ref.Element { // spell out the path to this element's item, for isFallback and the error message
 		ref.Binding = &plan.Binding{From: ref.From, Path: slices.Concat(ref.Path, []string{strconv.Itoa(c.Record.position)}, ref.Item)}
@@ -129,7 +129,7 @@ func (c *Consumer) routingKey(ref reference) (uint64, error) {
 	if !part.OK {
 		hint = plan.OmittedHint
 	}
-	return 0, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "invalid routing key: %s is not a number or a non-empty string%s", ref, hint)
+	return 0, unusableResult("invalid routing key: %s is not a number or a non-empty string%s", ref, hint)
 }
 
 // Recover recomputes the input that err reports as lost. It returns nil if the command may be dispatched again, and
@@ -234,4 +234,9 @@ func (r reference) isFallback() bool {
 // String names the part in an error message.
 func (r reference) String() string {
 	return `result "` + r.table.job.Request.Commands[r.From].Name + plan.FormatPointer(r.Path...) + `"`
+}
+
+// unusableResult returns the error of a command that cannot start because of another command's result.
+func unusableResult(format string, args ...any) *rpcerr.Error {
+	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, format, args...).AboutResult()
 }

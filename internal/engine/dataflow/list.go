@@ -132,7 +132,7 @@ func (l *List) checkSize() *rpcerr.Error {
 	case l.record.requested && l.totalBytes > limit:
 		return rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedYes,
 			"the results of the first %d of %d elements exceed the message limit of %d bytes; return less or split the request",
-			l.stored, l.count, limit)
+			l.stored, l.count, limit).AboutResult()
 	case l.unlimited || l.totalBytes <= job.MaxHeldFactor*limit:
 		return nil
 	}
@@ -192,7 +192,7 @@ func (l *List) encode(values []codec.Value) (codec.Value, *rpcerr.Error) {
 	switch {
 	case errors.Is(err, wire.ErrTooLarge):
 		return v, rpcerr.LimitError(name, limit, rpcerr.ExecutedYes,
-			"the results of the fan-out exceed the limit of %d bytes in JSON; return less or split the request", limit)
+			"the results of the fan-out exceed the limit of %d bytes in JSON; return less or split the request", limit).AboutResult()
 	case err != nil:
 		return v, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot encode the results as a list: %w", err)
 	}
