@@ -61,7 +61,13 @@ func sessionAsToken(next http.Handler) http.Handler {
 
 func feedHandler(stopping context.Context, server *mpreg.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		w.Header().Set("X-Accel-Buffering", "no") // nginx buffers responses by default
 		client, err := server.ClientFor(r)
+		if status := mpreg.HTTPStatus(err); status >= 500 || status == http.StatusTooManyRequests {
+			logger.InfoContext(r.Context(), "feed unavailable", "err", err)
+			return // an empty feed makes the browser reconnect
+		}
 		if err != nil {
 			respondWithError(w, r, err)
 			return
@@ -71,7 +77,6 @@ func feedHandler(stopping context.Context, server *mpreg.Server) http.HandlerFun
 		unwatch := context.AfterFunc(stopping, cancel)
 		defer unwatch()
 
-		w.Header().Set("Content-Type", "text/event-stream")
 		response := http.NewResponseController(w)
 		_ = response.Flush() // the first event may take a long time
 		for seats, err := range mpreg.Stream[int](ctx, client, "seats.watch") {
