@@ -15,34 +15,27 @@ func portable(schema json.RawMessage) any {
 	decoder := json.NewDecoder(bytes.NewReader(schema))
 	decoder.UseNumber()
 	var tree any
-	if decoder.Decode(&tree) != nil {
+	if decoder.Decode(&tree) != nil || tree == true {
 		return object{}
 	}
 	return portableTree(tree)
 }
 
 func portableTree(tree any) any {
+	if tree == true {
+		return map[string]any{} // linters and generators reject the boolean form
+	}
 	s, ok := tree.(map[string]any)
 	if !ok {
-		return tree // true or false
+		return tree
 	}
 	delete(s, gofunc.KeywordMark)
+	if isUint64(s) { // before the validation rules add their own bounds
+		s["format"] = "uint64" // or else the generated type is signed
+	}
+	portableChildren(s)
 	flattenRules(s)
-	for _, key := range []string{"items", "additionalProperties"} {
-		if child, ok := s[key]; ok {
-			s[key] = portableTree(child)
-		}
-	}
-	for _, key := range []string{"anyOf", "oneOf", "allOf", "prefixItems"} {
-		list, _ := s[key].([]any)
-		for i := range list {
-			list[i] = portableTree(list[i])
-		}
-	}
 	properties, _ := s["properties"].(map[string]any)
-	for name := range properties {
-		properties[name] = portableTree(properties[name])
-	}
 	switch {
 	case hasType(s, "object") && len(properties) == 0 && s["additionalProperties"] == nil:
 		s["additionalProperties"] = true // or else the generated type is an empty object
@@ -50,6 +43,38 @@ func portableTree(tree any) any {
 		s["format"] = "double" // or else it has 32 bits
 	}
 	return s
+}
+
+// portableChildren rewrites the schemas within s.
+func portableChildren(s map[string]any) {
+	for _, key := range []string{"items", "contains", "propertyNames", "not", "if", "then", "else"} {
+		if child, ok := s[key]; ok {
+			s[key] = portableTree(child)
+		}
+	}
+	// Every version of OpenAPI allows a boolean for this keyword.
+	if child, ok := s["additionalProperties"].(map[string]any); ok {
+		s["additionalProperties"] = portableTree(child)
+	}
+	for _, key := range []string{"anyOf", "oneOf", "allOf", "prefixItems"} {
+		list, _ := s[key].([]any)
+		for i := range list {
+			list[i] = portableTree(list[i])
+		}
+	}
+	for _, key := range []string{"properties", "patternProperties", "$defs"} {
+		byName, _ := s[key].(map[string]any)
+		for name := range byName {
+			byName[name] = portableTree(byName[name])
+		}
+	}
+}
+
+// isUint64 reports whether s has the form in which a uint64 is described. That lacks a maximum,
+// which would not be exact in a float64.
+func isUint64(s map[string]any) bool {
+	unbounded := s["maximum"] == nil && s["exclusiveMaximum"] == nil
+	return hasType(s, "integer") && s["format"] == nil && s["minimum"] == json.Number("0") && unbounded
 }
 
 // flattenRules removes the allOf with which a Go function's schema states validation rules, because generators take
@@ -86,7 +111,7 @@ var ruleKeywords = []string{"enum", "minimum", "maximum", "minLength", "maxLengt
 func onlyRules(schemas []any) bool {
 	for _, schema := range schemas {
 		keywords, ok := schema.(map[string]any)
-		if !ok && schema != true {
+		if !ok {
 			return false
 		}
 		for key, value := range keywords {
