@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
@@ -27,11 +28,21 @@ type record struct {
 // A database stores the records for all processes.
 type database struct{ *sql.DB }
 
-// openDatabase opens a PostgreSQL URL or an SQLite file, and creates the table.
+// postgresKeyword matches a connection string such as "host=db user=app", but not
+// a path such as "shard=1/counters.db".
+var postgresKeyword = regexp.MustCompile(`(^|\s)(host|hostaddr|port|dbname|database|user|password|passfile|service|sslmode)\s*=`)
+
+// isPostgres reports whether source is a connection string in either of PostgreSQL's
+// forms. If it were taken for a file name, each machine would keep its own counters.
+func isPostgres(source string) bool {
+	return strings.Contains(source, "://") || postgresKeyword.MatchString(source)
+}
+
+// openDatabase opens a PostgreSQL database or an SQLite file, and creates the table.
 func openDatabase(ctx context.Context, source string) (*database, error) {
 	driver := "pgx"
 	connections := 16
-	if !strings.Contains(source, "://") {
+	if !isPostgres(source) {
 		driver = "sqlite"
 		connections = 1                          // SQLite allows one writer at a time
 		source += "?_pragma=busy_timeout(10000)" // wait if that is another process

@@ -18,6 +18,24 @@ func forEachDatabase(t *testing.T, test func(t *testing.T, source string)) {
 	t.Run("PostgreSQL", func(t *testing.T) { test(t, startPostgres(t)) })
 }
 
+func TestIsPostgres(t *testing.T) {
+	for source, want := range map[string]bool{
+		"postgres://app@db/counters":    true,
+		"host=db user=app":              true,
+		"host=/run/postgresql":          true,
+		" dbname = counters":            true,
+		"connect_timeout=5 service=app": true,
+		"counters.db":                   false,
+		"my counters.db":                false,
+		"shard=1/counters.db":           false,
+		"/data/host=a/counters.db":      false,
+	} {
+		if got := isPostgres(source); got != want {
+			t.Errorf("isPostgres(%q) = %t, want %t", source, got, want)
+		}
+	}
+}
+
 func sqliteFile(t *testing.T) string { return filepath.Join(t.TempDir(), "counters.db") }
 
 // startPostgres runs a server on loopback until the test ends, and returns its URL.

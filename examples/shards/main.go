@@ -10,7 +10,8 @@
 //	mpreg call get visits
 //
 // The database is the SQLite file counters.db. To use another file or
-// PostgreSQL, set SHARDS_DATABASE to a path or a postgres:// URL.
+// PostgreSQL, set SHARDS_DATABASE to a path, a postgres:// URL or a connection
+// string such as "host=db user=app".
 package main
 
 import (
