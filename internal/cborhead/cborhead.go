@@ -53,6 +53,9 @@ func IsIndefinite(first byte) bool {
 	return first&infoBits == indefinite && Bytes <= Major(first) && Major(first) <= Map
 }
 
+// IsUnassigned reports whether first starts a simple value to which RFC 8949 gives no meaning.
+func IsUnassigned(first byte) bool { return Simple <= first && first < False || first == Simple|24 }
+
 // Short splits a first byte. If ok, it is the whole head. Unlike Read, it is inlined.
 func Short(first byte) (major byte, n uint64, ok bool) {
 	return Major(first), uint64(first & infoBits), first&infoBits < 24
@@ -65,7 +68,7 @@ func Read(data []byte, i int) (major byte, n uint64, next int) {
 		return 0, 0, Malformed
 	}
 	first := data[i]
-	if Simple <= first && first < False || first == Simple|24 {
+	if IsUnassigned(first) {
 		return 0, 0, Malformed
 	}
 	major, n, short := Short(first)

@@ -15,6 +15,7 @@ var (
 	errIncompleteCBOR = errors.New("malformed or incomplete CBOR item")
 	errBadChunk       = errors.New("a CBOR string of indefinite length must consist of strings of its type with definite lengths")
 	errSplitCharacter = errors.New("a chunk of a CBOR text string begins within a UTF-8 character")
+	errUnassigned     = errors.New("a CBOR simple value must be false, true, null or undefined")
 	errKeyAlone       = errors.New("a CBOR map of indefinite length ends after a key")
 )
 
@@ -62,6 +63,9 @@ func (m *measurer) item(i, depth int) (end int, err error) {
 	}
 	if cborhead.IsIndefinite(m.data[i]) {
 		return m.indefinite(major, i+1, depth)
+	}
+	if cborhead.IsUnassigned(m.data[i]) {
+		return 0, errUnassigned
 	}
 	_, n, i := cborhead.Read(m.data, i)
 	switch {

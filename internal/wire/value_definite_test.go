@@ -67,6 +67,8 @@ func TestDefiniteRejectsMalformedItems(t *testing.T) {
 		"9f1fff":                 "malformed",
 		"9f9bffffffffffffffffff": "incomplete",
 		"5f4501ff":               "incomplete",
+		"9ff0ff":                 "simple value",
+		"9ff880ff":               "simple value",
 		"bf01ff":                 "after a key",
 		"5f6161ff":               "strings of its type",
 		"7f7fffff":               "strings of its type",
@@ -111,7 +113,8 @@ func FuzzDefinite(f *testing.F) {
 	for in := range definiteForms {
 		f.Add(decodeHexText(f, in))
 	}
-	options := cbor.DecOptions{MaxNestedLevels: codec.MaxDepth, BigIntDec: cbor.BigIntDecodePointer}
+	f.Add(decodeHexText(f, "9f00f0ff"))
+	options := cbor.DecOptions{MaxNestedLevels: codec.MaxDepth, BigIntDec: cbor.BigIntDecodePointer, SimpleValues: assignedOnly(f)}
 	lenient, _ := options.DecMode()
 	options.IndefLength = cbor.IndefLengthForbidden
 	strict, _ := options.DecMode()
@@ -138,6 +141,22 @@ func FuzzDefinite(f *testing.F) {
 			t.Errorf("%x is %v, but %x is %v", data, want, out, got)
 		}
 	})
+}
+
+// assignedOnly rejects the simple values without a meaning, as package codec does in items of any length.
+func assignedOnly(t testing.TB) *cbor.SimpleValueRegistry {
+	t.Helper()
+	var rejections []func(*cbor.SimpleValueRegistry) error
+	for n := range 256 {
+		if n < 20 || n >= 32 {
+			rejections = append(rejections, cbor.WithRejectedSimpleValue(cbor.SimpleValue(n)))
+		}
+	}
+	registry, err := cbor.NewSimpleValueRegistryFromDefaults(rejections...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return registry
 }
 
 // hasUnusualKey reports whether x may have NaN or a pointer as a key, which never equals another.
