@@ -1,6 +1,8 @@
 package codec
 
 import (
+	"encoding/json"
+	"errors"
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/bulk"
@@ -74,11 +76,23 @@ func (p *jsonParser) parse() (x any, ok bool, err error) {
 	return x, true, nil
 }
 
+// parseForTranscoding is like parse, but rejects text that another codec would change, and describes malformed data.
+func (p *jsonParser) parseForTranscoding() (any, error) {
+	if broken := jsontext.InvalidUnicode(p.data); broken != "" {
+		return nil, errors.New("a string has " + broken)
+	}
+	if x, ok, err := p.parse(); ok || err != nil {
+		return x, err
+	}
+	return Raw(JSON{}, p.data).Any()
+}
+
 // jsonParser decodes any trees.
 type jsonParser struct {
-	data  []byte
-	exact bool  // a number that a float64 would round is an error
-	err   error // the error of a value that is well-formed but can't be decoded
+	data     []byte
+	exact    bool  // a number that a float64 would round is an error
+	verbatim bool  // a number becomes a json.Number, and an object an orderedObject
+	err      error // the error of a value that is well-formed but can't be decoded
 }
 
 // value decodes the value at i. It also returns the index after the value, or -1.
@@ -94,6 +108,9 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 		}
 		return jsontext.Unquote(p.data[i:end]), end
 	case '{':
+		if p.verbatim {
+			return p.orderedObject(i, depthLeft)
+		}
 		m := make(map[string]any)
 		end := jsontext.WalkObject(p.data, i, depthLeft, func(key []byte, i int) int {
 			x, end := p.value(i, depthLeft-1)
@@ -119,6 +136,9 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 	end := jsontext.SkipNumber(p.data, i)
 	if end < 0 {
 		return nil, -1
+	}
+	if p.verbatim {
+		return json.Number(p.data[i:end]), end
 	}
 	x, err := parseNumber(p.data[i:end])
 	if f, ok := x.(float64); ok && p.exact {

@@ -14,16 +14,25 @@ import (
 )
 
 // choose decides between JSON and the codec that the sender asked for, in which x was encoded as v, or failed with err.
-// It switches to JSON only if a part of x needs that, and all of x survives it.
+// It switches to JSON only if a part of x needs that, and all of x survives it. Otherwise that part gets its verbatim
+// form in CBOR. JSON is preferred because every release reads it, whereas older ones would sort a verbatim object.
 func choose(x part, v codec.Value, err error, use Use) (codec.Value, error) {
 	rejected := errors.Is(err, codec.ErrInexact) || errors.Is(err, marshaler.ErrNeedsJSON)
-	maySwitch := err == nil && use != Template && wire.IsCBORBased(v.Codec())
-	needsJSON := rejected || (maySwitch && changesInCBOR(x, use))
-	if !needsJSON {
+	changed := err == nil && wire.IsCBORBased(v.Codec()) && changesInCBOR(x, use)
+	if !rejected && !changed {
 		return v, err
 	}
-	if text, ok := inJSON(x, v, rejected); ok {
-		return text, nil
+	if rejected || use != Template {
+		if text, ok := inJSON(x, v, rejected); ok {
+			return text, nil
+		}
+	}
+	c := v.Codec()
+	if rejected {
+		c = codec.CBOR{}
+	}
+	if verbatim, err := Verbatim(c, x.value.Interface()); err == nil {
+		return verbatim, nil
 	}
 	return v, err
 }
@@ -71,7 +80,7 @@ func inJSON(x part, v codec.Value, rejected bool) (_ codec.Value, ok bool) {
 
 // stopAtChangeInJSON stops a search at a part that a receiver with the sender's types gets differently from JSON than from CBOR.
 //
-// If CBOR has rejected the value, such a part fails the call. An interface then counts only if it directly holds what
+// If CBOR has rejected the value, such a part may fail the call. An interface then counts only if it directly holds what
 // JSON turns into text. A struct in an interface does not count, because its receiver usually declares the struct.
 func stopAtChangeInJSON(p part, rejected bool) step {
 	switch own := p.traits.Own; {

@@ -1,6 +1,7 @@
 package outgoing_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/outgoing"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // fixedPoint relies on its two decimals.
@@ -68,7 +71,7 @@ func TestValueLeavesCBOROnlyIfItWouldChange(t *testing.T) {
 	}
 }
 
-func TestValueThatFitsNeitherCodecStaysInCBOR(t *testing.T) {
+func TestValueThatJSONWouldChangeStaysInCBOR(t *testing.T) {
 	bytesInCBOR, _ := codec.Encode(codec.CBOR{}, []byte{1})
 	for name, value := range map[string]any{
 		"integers as untyped keys":    beside(map[any]int{1: 2}),
@@ -124,5 +127,54 @@ func TestDefaultsDoNotHideAChange(t *testing.T) {
 		if v, err := outgoing.Encode(codec.CBOR{}, defaulted{Price: price}, outgoing.Final); err != nil || v.Codec().Name() != want {
 			t.Errorf("price %d: got %s and error %v, want %s", price, v.Codec().Name(), err, want)
 		}
+	}
+}
+
+// rawText is any JSON text that must arrive as it was written.
+type rawText string
+
+func (r rawText) MarshalJSON() ([]byte, error) { return []byte(r), nil }
+
+func (r *rawText) UnmarshalJSON(data []byte) error {
+	*r = rawText(data)
+	return nil
+}
+
+type textBesideBytes struct {
+	Text rawText
+	Scan any
+}
+
+func TestJSONTextArrivesVerbatimInCBOR(t *testing.T) {
+	for _, text := range []rawText{
+		"1.50", "-0.10", "0.00", "2.00", "0.00000001", "0.000000000000000010", "15e3", "-123456789012345678901234567890.10",
+		`{"b":1.0,"a":[2.50,null,"x",{}]}`, `{"pen":2,"apple":{"z":1,"aa":2}}`,
+	} {
+		sent := textBesideBytes{text, []byte{1}}
+		v, err := outgoing.Encode(codec.CBOR{}, sent, outgoing.Final)
+		testkit.Must(t, err)
+		var got textBesideBytes
+		if err := v.DecodeArgument(&got); err != nil || !reflect.DeepEqual(got, sent) {
+			t.Errorf("got %v and error %v, want %v", got, err, sent)
+		}
+	}
+}
+
+func TestVerbatimDecimalIsAFloatForOtherReceivers(t *testing.T) {
+	sent := textBesideBytes{"1.50", []byte{1}}
+	v, err := outgoing.Encode(codec.CBOR{}, sent, outgoing.Final)
+	testkit.Must(t, err)
+	var typed struct{ Text float32 }
+	if err := v.Decode(&typed); err != nil || typed.Text != 1.5 {
+		t.Errorf("a float got %v and error %v, want 1.5", typed.Text, err)
+	}
+	var untyped map[string]any
+	if err := v.Decode(&untyped); err != nil || untyped["Text"] != 1.5 {
+		t.Errorf("an any got %#v and error %v, want 1.5", untyped["Text"], err)
+	}
+	want, err := codec.CBOR{}.Append(nil, sent)
+	testkit.Must(t, err)
+	if got := cborext.JSONNumbersAsFloats(v.Bytes()); !bytes.Equal(got, want) {
+		t.Errorf("an SDK gets %x, want %x", got, want)
 	}
 }

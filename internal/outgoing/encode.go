@@ -12,6 +12,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // A Use says what nodes may do with a value before its receiver decodes it.
@@ -91,6 +92,11 @@ func InJSON(x any, v codec.Value) (_ codec.Value, ok bool) {
 		return codec.Value{}, true
 	}
 	return inJSON(partOf(reflect.ValueOf(x)), v, false)
+}
+
+// Verbatim encodes x in c, which is based on CBOR, so that its decimals keep their digits and its ordered maps their order.
+func Verbatim(c codec.Codec, x any) (codec.Value, error) {
+	return codec.Encode(c, cborext.Verbatim{Value: x})
 }
 
 // FitsJSON reports whether JSON either carries a value of type t unchanged or rejects it, whatever the value holds.

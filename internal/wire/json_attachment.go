@@ -67,8 +67,13 @@ func (a *attacher) appendValue(dst []byte, v codec.Value, at position, limit int
 	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked
 		return dst, err
 	}
-	size := cborext.UnmarkedSize(v.Bytes())
-	a.list = append(a.list, attachment{at.pointer(), v.Bytes(), size})
+	data := v.Bytes()
+	size := cborext.UnmarkedSize(data)
+	if hasMarks := size != len(data); hasMarks {
+		data = cborext.JSONNumbersAsFloats(data)
+		size = cborext.UnmarkedSize(data)
+	}
+	a.list = append(a.list, attachment{at.pointer(), data, size})
 	a.size += size
 	return append(dst, "null"...), nil
 }

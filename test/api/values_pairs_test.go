@@ -85,21 +85,14 @@ func sendPairs(t *testing.T, pairs []specimen.Pair) {
 	})
 }
 
-// checkPair checks that both values of a pair have arrived, unless the pair fits neither codec. Then it must stay in CBOR.
+// checkPair checks that both values of a pair have arrived.
 func checkPair(pair specimen.Pair, got mpreg.Value, err error) error {
-	if pair.Has(specimen.OnlyJSON) && pair.Has(specimen.NeedsCBOR) {
-		if !errors.Is(err, codec.ErrInexact) {
-			return errors.Join(errors.New("want the error that CBOR would round the number"), err)
-		}
-		return nil
-	}
 	arrived := reflect.New(reflect.TypeOf(pair.Value()))
 	if err := errors.Join(err, got.DecodeResult(arrived.Interface())); err != nil {
 		return err
 	}
 	for i, half := range []specimen.Half{pair.A, pair.B} {
-		transcoded := half.Need == specimen.NeedsJSON && pair.Has(specimen.NeedsCBOR)
-		if field := arrived.Elem().Field(i).Interface(); !transcoded && !reflect.DeepEqual(field, half.Value) {
+		if field := arrived.Elem().Field(i).Interface(); !reflect.DeepEqual(field, half.Value) {
 			return fmt.Errorf("got %#v, want %#v", field, half.Value)
 		}
 	}
@@ -115,7 +108,9 @@ func TestInsertedResultDoesNotDependOnALiteral(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		node := mpregtest.NewCluster(t, 1).Node(0)
-		node.Server().MustRegister("kinds", func(in invoice) string { return fmt.Sprintf("%T %T", in.Scan, in.Extra["scan"]) })
+		node.Server().MustRegister("kinds", func(in invoice) string {
+			return fmt.Sprintf("%s %T %T", in.Total, in.Scan, in.Extra["scan"])
+		})
 		r := mpreg.NewRequest()
 		scan := r.Add("echo", []byte("pdf"))
 		type receipt struct {
@@ -124,10 +119,10 @@ func TestInsertedResultDoesNotDependOnALiteral(t *testing.T) {
 		}
 		fallback := r.Add("kinds", "no invoice").Optional(time.Minute, receipt{"12.50", []byte("pdf")})
 		commands := map[*mpreg.Command]string{
-			r.Add("kinds", invoice{Total: "1", Scan: fallback.Field("Scan")}):                                "[]uint8 <nil>",
-			r.Add("kinds", invoice{Total: "12.50", Scan: scan}):                                              "[]uint8 <nil>",
-			r.Add("kinds", invoice{Total: "12.50"}).Put("Scan", scan):                                        "[]uint8 <nil>",
-			r.Add("kinds", invoice{Total: "12.50", Extra: map[string]any{}}).Put("/args/0/Extra/scan", scan): "<nil> []uint8",
+			r.Add("kinds", invoice{Total: "1", Scan: fallback.Field("Scan")}):                                "1 []uint8 <nil>",
+			r.Add("kinds", invoice{Total: "12.50", Scan: scan}):                                              "12.50 []uint8 <nil>",
+			r.Add("kinds", invoice{Total: "12.50"}).Put("Scan", scan):                                        "12.50 []uint8 <nil>",
+			r.Add("kinds", invoice{Total: "12.50", Extra: map[string]any{}}).Put("/args/0/Extra/scan", scan): "12.50 <nil> []uint8",
 		}
 		response, err := node.Client(mpreg.WithCodec(codec.CBOR{})).Do(t.Context(), r)
 		testkit.Must(t, err)
@@ -148,14 +143,14 @@ func TestCollectedItemsShareACodec(t *testing.T) {
 		node := mpregtest.NewCluster(t, 1).Node(0)
 		registerIdentities(t, node.Server(), reflect.TypeFor[line]())
 		client := node.Client(mpreg.WithCodec(codec.CBOR{}))
-		for _, test := range []struct{ sent, want []line }{
-			{[]line{{"1.25", "a"}, {"1.50", nil}, {"1.75", "b"}}, []line{{"1.25", "a"}, {"1.50", nil}, {"1.75", "b"}}},
-			{[]line{{"1.50", nil}, {"1.25", []byte{1}}}, []line{{"1.5", nil}, {"1.25", []byte{1}}}},
-			{[]line{{"12345678901234567.89", nil}, {"1.25", []byte{1}}}, nil},
+		for _, sent := range [][]line{
+			{{"1.25", "a"}, {"1.50", nil}, {"1.75", "b"}},
+			{{"1.50", nil}, {"1.25", []byte{1}}},
+			{{"12345678901234567.89", nil}, {"1.25", []byte{1}}},
 		} {
-			got, err := mpreg.Call[[]line](t.Context(), client, "each", slices.Values(test.sent))
-			if !reflect.DeepEqual(got, test.want) || (err != nil) != (test.want == nil) {
-				t.Errorf("sent %v: got %v and error %v, want %v", test.sent, got, err, test.want)
+			got, err := mpreg.Call[[]line](t.Context(), client, "each", slices.Values(sent))
+			if err != nil || !reflect.DeepEqual(got, sent) {
+				t.Errorf("got %v and error %v, want %v", got, err, sent)
 			}
 		}
 	})

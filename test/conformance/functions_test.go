@@ -68,6 +68,7 @@ func functions(h goHost, p *probes) map[string]function {
 		"join":     {fn: s.join},
 		"greet":    {fn: s.greet},
 		"verbatim": {fn: s.verbatim},
+		"receipt":  {fn: s.receipt},
 		"numbers":  {fn: s.numbers},
 
 		"shard":    {fn: s.shard, locs: shards},

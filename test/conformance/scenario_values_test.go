@@ -182,3 +182,28 @@ func exactJSON(c *cell) {
 		c.Errorf("got %s from a call, and %s with error %v from a graph; want %s", called, inGraph, err, price)
 	}
 }
+
+// A receipt has parts that CBOR would change, beside one that JSON would change.
+type receipt struct {
+	Total   specimen.Verbatim `json:"total"`
+	Ranking specimen.Verbatim `json:"ranking"`
+	Rate    any               `json:"rate"`
+}
+
+func (service) receipt(_ context.Context, _ []byte) (receipt, error) {
+	return receipt{"12.50", `{"pen":2,"apple":1}`, float32(0.1)}, nil
+}
+
+func mixedValue(c *cell) {
+	c.requireBinaryValues()
+	response := c.do(binaryCall("receipt", binaryBytes, []byte("pdf"))) // bytes make an SDK use CBOR
+	var got struct {
+		Total   float64
+		Ranking json.RawMessage
+	}
+	err := json.Unmarshal(response.Results["receipt"], &got)
+	ranksPenFirst := bytes.Index(got.Ranking, []byte("pen")) < bytes.Index(got.Ranking, []byte("apple"))
+	if err != nil || got.Total != 12.5 || !ranksPenFirst {
+		c.Errorf("got %v and error %v, want the number 12.5, and pen before apple", response, err)
+	}
+}

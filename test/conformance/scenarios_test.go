@@ -69,6 +69,7 @@ var scenarios = []scenario{
 	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
 	{"values/own-types", ownMethods, "Enum keys, whole floats and inner objects without a known field fit the function's types."},
 	{"values/exact-json", exactJSON, "A value that CBOR would change, such as `12.50`, arrives unchanged in a call and in a graph."},
+	{"values/mixed", mixedValue, "In a value that needs CBOR, a decimal stays a number and a ranking keeps its order."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
 	{"values/binary-arguments", binaryArguments, "The caller's own types for bytes and arrays fit the function's."},
 	{"values/binary-results", binaryResults, "Bytes and arrays return with their types."},
@@ -215,6 +216,7 @@ var exclusions = []exclusion{
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript", worker, pythonWorker, javascriptWorker},
 		"Only Go types have marshal methods.",
 	},
+	{[]string{"values/mixed"}, []string{worker, pythonWorker, javascriptWorker}, "The result is a Go type with marshal methods."},
 	{
 		[]string{"values/own-types"},
 		[]string{worker, javascriptWorker}, "The worker does not convert arguments.",

@@ -10,20 +10,9 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// A Need says which codec carries a value unchanged.
-type Need uint8
-
-const (
-	Either    Need = iota // Both do.
-	NeedsCBOR             // JSON changes or rejects the value.
-	NeedsJSON             // CBOR changes it.
-	OnlyJSON              // CBOR rejects it.
-)
-
 // A Half is one of the two values of a [Pair].
 type Half struct {
 	Name  string
-	Need  Need
 	Value any
 }
 
@@ -31,9 +20,6 @@ type Half struct {
 type Pair struct{ A, B Half }
 
 func (p Pair) String() string { return p.A.Name + "+" + p.B.Name }
-
-// Has reports whether one of the values has the given need.
-func (p Pair) Has(need Need) bool { return p.A.Need == need || p.B.Need == need }
 
 // Value returns the struct. It has a third field, the integer Slot, into which a call graph can put a result.
 func (p Pair) Value() any {
@@ -73,28 +59,33 @@ type tagged struct {
 var (
 	moment = time.Unix(1e9, 5).UTC()
 
-	price      = Half{"12.50", NeedsJSON, Verbatim("12.50")}
-	bytesInAny = Half{"bytes-in-any", NeedsCBOR, map[string]any{"scan": []byte("pdf")}}
+	price      = Half{"12.50", Verbatim("12.50")}
+	bytesInAny = Half{"bytes-in-any", map[string]any{"scan": []byte("pdf")}}
 
 	// halves has a value for each reason to prefer a codec, and similar ones that prefer none.
 	halves = []Half{
+		// These prefer JSON.
 		price,
-		{"ordered-map", NeedsJSON, []Verbatim{`{"b":1,"a":2}`}},
-		{"long-decimal", OnlyJSON, Verbatim("12345678901234567.89")},
+		{"ordered-map", []Verbatim{`{"b":1,"a":2}`}},
+		{"long-decimal", Verbatim("12345678901234567.89")},
+
+		// JSON changes or rejects these.
 		bytesInAny,
-		{"time-in-any", NeedsCBOR, []any{[]any{moment}}},
-		{"keys-in-any", NeedsCBOR, []any{map[any]any{int64(1): "a"}}},
-		{"infinity", NeedsCBOR, math.Inf(1)},
-		{"cbor-methods", NeedsCBOR, &sealed{"x"}},
-		{"cbor-only-field", NeedsCBOR, tagged{1, 2}},
-		{"12.55", Either, Verbatim("12.55")},
-		{"numbers", Either, []json.Number{"1.50", "123456789012345678901234567890"}},
-		{"bytes", Either, []byte("pdf")},
-		{"time", Either, moment},
-		{"integer-keys", Either, map[int]string{1: "a"}},
-		{"plain-any", Either, map[string]any{"a": []any{nil, true, int64(1), 1.0, "x"}}},
-		{"cbor-names", Either, tagged{Renamed: 1}},
-		{"nil", Either, (*sealed)(nil)},
+		{"time-in-any", []any{[]any{moment}}},
+		{"keys-in-any", []any{map[any]any{int64(1): "a"}}},
+		{"infinity", math.Inf(1)},
+		{"cbor-methods", &sealed{"x"}},
+		{"cbor-only-field", tagged{1, 2}},
+
+		// Both codecs carry these.
+		{"12.55", Verbatim("12.55")},
+		{"numbers", []json.Number{"1.50", "123456789012345678901234567890"}},
+		{"bytes", []byte("pdf")},
+		{"time", moment},
+		{"integer-keys", map[int]string{1: "a"}},
+		{"plain-any", map[string]any{"a": []any{nil, true, int64(1), 1.0, "x"}}},
+		{"cbor-names", tagged{Renamed: 1}},
+		{"nil", (*sealed)(nil)},
 	}
 )
 
@@ -114,7 +105,7 @@ func Pairs(seed uint64) (handwritten, generated []Pair) {
 		if !carried || dependsOnGoVersion || hasOneDirection || s.Position == "any" {
 			continue
 		}
-		half := Half{fmt.Sprint(s), Either, s.Value}
+		half := Half{fmt.Sprint(s), s.Value}
 		generated = append(generated, Pair{half, price})
 		if !mayInheritCBOR {
 			generated = append(generated, Pair{bytesInAny, half})

@@ -1,7 +1,6 @@
 package cborext
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -28,6 +27,9 @@ const (
 
 	// maxLeadingZeros follow the decimal point of a small number. With more it gets an exponent.
 	maxLeadingZeros = 6
+
+	// maxLeadingZerosOfJSON is that limit for a JSON number, whose fixed-point reader may not know exponents.
+	maxLeadingZerosOfJSON = 38
 )
 
 var errDecimal = errors.New("a decimal fraction (tag 4) must be a 32-bit exponent and an integer mantissa")
@@ -49,10 +51,14 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	text = mantissa.String()
 	digits := strings.TrimPrefix(text, "-")
 	sign := text[:len(text)-len(digits)]
+	maxZeros := int64(maxLeadingZeros)
+	if isJSONNumber(data) {
+		maxZeros = maxLeadingZerosOfJSON
+	}
 	switch whole := int64(len(digits)) + exponent; {
 	case exponent == 0:
 		return text, size, nil
-	case exponent > 0 || whole < -maxLeadingZeros:
+	case exponent > 0 || whole < -maxZeros:
 		return text + "e" + strconv.FormatInt(exponent, 10), size, nil
 	case whole > 0:
 		return sign + digits[:whole] + "." + digits[whole:], size, nil
@@ -102,7 +108,7 @@ func appendDecimal(dst []byte, text string) []byte {
 	if err != nil || significant(text) != significant(strconv.FormatFloat(f, 'e', -1, 64)) {
 		return appendText(dst, text)
 	}
-	return binary.BigEndian.AppendUint64(append(dst, cborhead.Simple|27), math.Float64bits(f))
+	return appendFloat(dst, f)
 }
 
 // significant returns the digits of a number without the zeros around them.

@@ -1,0 +1,81 @@
+package codec
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/cborhead"
+	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
+)
+
+// An orderedObject is a JSON object with the order of its text.
+type orderedObject struct {
+	keys   []string
+	values map[string]any
+}
+
+// orderedObject decodes the object at i. As in a map, a repeated key has its last value.
+func (p *jsonParser) orderedObject(i, depthLeft int) (object orderedObject, end int) {
+	object.values = make(map[string]any)
+	end = jsontext.WalkObject(p.data, i, depthLeft, func(quoted []byte, i int) (end int) {
+		key := jsontext.Unquote(quoted)
+		if _, repeated := object.values[key]; !repeated {
+			object.keys = append(object.keys, key)
+		}
+		object.values[key], end = p.value(i, depthLeft-1)
+		return end
+	})
+	return object, end
+}
+
+// verbatimJSON appends JSON text as CBOR; see [cborext.Verbatim].
+func (e encoder) verbatimJSON(dst, text []byte) ([]byte, error) {
+	p := jsonParser{data: text, verbatim: true}
+	tree, err := p.parseForTranscoding()
+	if err != nil {
+		return dst, err
+	}
+	item, err := e.append(nil, tree, MaxDepth)
+	if err != nil {
+		return dst, err
+	}
+	return bulk.Append(dst, cborext.KeepOrder(item)), nil
+}
+
+// orderedObject appends an object as a CBOR map.
+func (e encoder) orderedObject(dst []byte, object orderedObject, depthLeft int) (_ []byte, err error) {
+	dst = cborhead.Append(dst, cborhead.Map, uint64(len(object.keys)))
+	for _, key := range object.keys {
+		if dst, err = e.text(dst, key); err == nil {
+			dst, err = e.append(dst, object.values[key], depthLeft-1)
+		}
+		if err != nil {
+			return dst, atKey(err, key)
+		}
+	}
+	return dst, nil
+}
+
+// verbatimFloat appends f, which was parsed from text. If f would print differently, it appends a decimal fraction.
+func (e encoder) verbatimFloat(dst, text []byte, f float64) ([]byte, error) {
+	if printed, _ := appendFinite(nil, f, 64, true); bytes.Equal(printed, text) {
+		return appendCBORFloat(dst, f), nil
+	}
+	digits, power, _ := strings.Cut(strings.ToLower(string(text)), "e")
+	whole, fraction, _ := strings.Cut(digits, ".")
+	exponent, err := strconv.ParseInt(cmp.Or(power, "0"), 10, 16)
+	if err != nil {
+		return dst, err
+	}
+	mantissa, err := parseNumber([]byte(whole + fraction))
+	if err != nil {
+		return dst, err
+	}
+	dst = append(dst, cborext.JSONNumberHead...)
+	dst = appendCBORInt(dst, exponent-int64(len(fraction)))
+	return e.append(dst, mantissa, MaxDepth)
+}
