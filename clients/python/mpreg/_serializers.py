@@ -69,6 +69,8 @@ def _keep_changes(own: Any, default: Any, declared: Any) -> Any:
 
 def dump_annotated(adapter: Any, form: Form, value: Any) -> Any:
     """Returns a value as it is sent, given the TypeAdapter of a tuple that holds its annotation."""
+    if value is None:  # which a function may return in spite of its annotation
+        return None
 
     def write(**options: Any) -> Any:
         return adapter.dump_python((value,), by_alias=True, **options)[0]
@@ -88,12 +90,13 @@ def encodes_bytes(adapter: Any) -> bool:
     return any(map(_has_encoder, _SchemaReader(adapter.core_schema).nodes(adapter.core_schema)))
 
 
-def _dump(model: Any, **options: Any) -> Any:
-    return model.__pydantic_serializer__.to_python(model, by_alias=True, **options)
+def _dump(model: Any, cls: Any = None, **options: Any) -> Any:
+    """Dumps a model with the serializer of cls, which is its own class by default."""
+    return (cls or model).__pydantic_serializer__.to_python(model, by_alias=True, **options)
 
 
-def _dump_field(model: Any, name: str, key: str, **options: Any) -> Any:
-    return _dump(model, include={name}, **options)[key]
+def _dump_field(model: Any, cls: Any, name: str, key: str, **options: Any) -> Any:
+    return _dump(model, cls, include={name}, **options)[key]
 
 
 def _apply(form: Form, value: Any, dumped: Any, write: Callable[..., Any]) -> Any:
@@ -140,9 +143,13 @@ def _apply_nested(value: Any, dumped: Any, whole: bool = True) -> Any:
 
 
 def _apply_model(model: Any, dumped: Any, whole: bool = True) -> Any:
-    forms = forms_of(model.__class__)
+    cls = model.__class__
+    forms = forms_of(cls)
+    if forms.whole > Form.NESTED:
+        cls = _dumped_as(model, dumped)
+        forms = forms_of(cls)
     if whole and forms.whole > Form.NESTED:
-        return _apply(forms.whole, model, dumped, functools.partial(_dump, model))
+        return _apply(forms.whole, model, dumped, functools.partial(_dump, model, cls))
     if forms.whole and getattr(type(model), "__pydantic_root_model__", False):
         return _apply_nested(model.root, dumped)
     if not isinstance(dumped, dict):
@@ -153,7 +160,7 @@ def _apply_model(model: Any, dumped: Any, whole: bool = True) -> Any:
         if form is Form.NESTED:
             dumped[key] = _apply_nested(getattr(model, name), dumped[key])
         else:
-            write = functools.partial(_dump_field, model, name, key)
+            write = functools.partial(_dump_field, model, cls, name, key)
             declared = _apply(form, getattr(model, name), dumped[key], write)
             if name in forms.parsed or not _only_encodes(dumped[key], declared):
                 dumped[key] = declared
@@ -161,6 +168,28 @@ def _apply_model(model: Any, dumped: Any, whole: bool = True) -> Any:
         if key in dumped:
             dumped[key] = _apply_nested(extra, dumped[key])
     return dumped
+
+
+def _dumped_as(model: Any, dumped: Any) -> Any:
+    """Returns the class whose serializer has written dumped.
+
+    That is a base class if a field declares one. pydantic then omits the other fields, which may hold a password.
+    """
+    classes: list[Any] = [cls for cls in type(model).__mro__ if vars(cls).get("__pydantic_complete__")]
+    if len(classes) > 1:
+        for cls in classes:
+            if _outline(_dump(model, cls)) == _outline(dumped):
+                return cls
+    return type(model)
+
+
+def _outline(dumped: Any) -> Any:
+    """Returns the keys and lengths in a dump. Its values may not be comparable, as arrays are not."""
+    if isinstance(dumped, dict):
+        return {key: _outline(part) for key, part in dumped.items()}
+    if isinstance(dumped, list | tuple):
+        return list(map(_outline, dumped))
+    return None
 
 
 def _only_encodes(python: Any, declared: Any) -> bool:

@@ -68,11 +68,11 @@ def annotated_signature(run: Callable[..., Any]) -> inspect.Signature:
     return _inspect(run, follow_wrapped=True) if forwards else own
 
 
-def translator_of(run: Callable[..., Any], for_results: bool = False) -> Translator:
+def translator_of(run: Callable[..., Any], for_results: bool = False, strict: bool = True) -> Translator:
     """Returns the translator for the annotations of a callable's arguments, or of its results in typed calls."""
     chain = list(layers(run))
     module = getattr(sys.modules.get(getattr(chain[-1], "__module__", "")), "__dict__", {})
-    usage = Usage(in_result=for_results, ignores_rules=_validates_itself(run) and not for_results)
+    usage = Usage(in_result=for_results, ignores_rules=_validates_itself(run) and not for_results, lenient=not strict)
     return Translator(getattr(chain[-1], "__globals__", module), usage)
 
 
@@ -91,7 +91,7 @@ class Signature:
         self._enforced = self._declared if strict else _inspect(run, follow_wrapped=False)
         self._strict = strict
 
-        self._translator = translator_of(run)
+        self._translator = translator_of(run, strict=strict)
         self._stream = any(inspect.isgeneratorfunction(f) or inspect.isasyncgenfunction(f) for f in layers(run))
 
         self._parameters = parameters = list(self._declared.parameters.values())
@@ -180,8 +180,9 @@ class Signature:
             kwargs = {k: self._convert(self._named.get(k, more), v, "keyword", k) for k, v in kwargs.items()}
         for parameter in self._with_field:  # Python would pass the Field itself, which is true even for Field(False)
             if parameter.name not in kwargs and parameter not in self._positional[: len(args)]:
-                kwargs[parameter.name] = default_of(parameter.default)
-                if kwargs[parameter.name] is ...:
+                if (default := default_of(parameter.default)) is not ...:
+                    kwargs[parameter.name] = default
+                elif self._strict:
                     raise ArgumentError(f"missing a required argument: {parameter.name!r}; want {self}")
         return args, kwargs
 

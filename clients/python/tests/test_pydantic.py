@@ -31,6 +31,11 @@ class WarningTest(unittest.TestCase):
         (line,) = logs.output
         self.assertRegex(line, r"'total'.*'prices'.*\[1\].*want float, got NoneType")
 
+    def test_integer_that_a_float_would_round_is_kept(self):
+        with self.assertNoLogs("mpreg"):
+            for n in 2**53 + 1, 10**400:
+                self.assertEqual(repr(convert(list[float], [1, n])), f"[1.0, {n}]")
+
     def test_strict_names_what_it_cannot_check(self):
         def hold(ttl: list[datetime.timedelta] | None, a, b: Any, c: Annotated[dict, "text"]): ...
 
@@ -55,11 +60,20 @@ class ConstraintTest(unittest.TestCase):
 
         self.assertRaises(ArgumentError, Signature(discount, True).bind, [150], {})
         self.assertRaises(ArgumentError, Signature(discount, True).bind, [], {})
+        self.assertEqual(Signature(discount, False).bind([], {}), ([], {}))
 
         def delete(force: bool = pydantic.Field(False)): ...
 
         self.assertEqual(Signature(delete, True).bind([], {}), ([], {"force": False}))
         self.assertEqual(Signature(delete, True).bind([True], {}), ([True], {}))
+
+    def test_only_strict_converts_to_the_classes_of_pydantic(self):
+        self.assertEqual(convert(pydantic.SecretStr, "pw", strict=True), pydantic.SecretStr("pw"))
+        with self.assertNoLogs("mpreg"):
+            self.assertEqual(convert(pydantic.SecretStr, "pw"), "pw")
+            self.assertEqual(convert(list[pydantic.HttpUrl | None], ["http://a.example"]), ["http://a.example"])
+        with self.assertLogs("mpreg"):
+            self.assertEqual(convert(pydantic.HttpUrl, "nonsense"), "nonsense")
 
     def test_without_strict_the_value_still_gets_its_type(self):
         with self.assertLogs("mpreg") as logs:
@@ -119,6 +133,24 @@ class FormTest(unittest.TestCase):
             with self.subTest(value):
                 self.assertEqual(sent(value), pydantic.TypeAdapter(type(value)).dump_python(value, mode="json"))
                 self.assertIn("****", str(sent(value)))
+
+    def test_field_hides_what_a_subclass_adds(self):
+        class Wrapped(self.card):
+            @pydantic.model_serializer(mode="wrap")
+            def write(self, default):
+                return {"data": default(self)}
+
+        class Stored(Wrapped):
+            pin: str = "secret"
+
+        for declared in self.card, Wrapped, Stored, Any:
+            page = pydantic.create_model("Page", cards=(list[declared], ...))(cards=[Stored()])
+            self.assertEqual(sent(page), page.model_dump(mode="json"))
+
+    def test_serializer_does_not_get_a_missing_result(self):
+        def find() -> Annotated[bytes, pydantic.PlainSerializer(bytes.hex)]: ...
+
+        self.assertIsNone(Signature(find, False).write_result(None))
 
     def test_validator_runs_once_with_validate_call(self):
         @pydantic.validate_call
