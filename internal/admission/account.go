@@ -62,6 +62,11 @@ func (c *Controller) accountOf(quota *Quota, key accountKey) *account {
 	if a == nil {
 		a = &account{controller: c, quota: quota, key: key, since: time.Now()}
 		a.forecast.size = min(guessedSize, c.resultLimit(nodeResultDivisor*minFirstCalls))
+		// A client's first batch starts from what its other requests have shown.
+		if other := quota.accounts[key.withoutCaller()]; other != nil && quota.graphs == nil && other.forecast.source == ownResults {
+			a.forecast.estimate = other.forecast.estimate
+			a.forecast.source = ownResults
+		}
 		if quota.accounts == nil {
 			quota.accounts = make(map[accountKey]*account)
 		}
@@ -128,8 +133,7 @@ func (a *account) hasBudget() bool {
 	if a.quota.graphs != nil {
 		return a.graphHasBudget()
 	}
-	// All of a client's accounts share twice its budget.
-	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.quota.results) || !a.hasHeadroom() {
+	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.usedOfClient()) || !a.hasHeadroom() {
 		return false
 	}
 
@@ -141,6 +145,15 @@ func (a *account) hasBudget() bool {
 	nodeUsed := c.results.bytes + cappedChange(restOfClient+reserved, reserved-a.charged, c.maxResultShare())
 	headroom := min(reserved, c.resultLimit(nodeResultDivisor*headroomDivisor))
 	return nodeUsed+headroom < c.resultLimit(nodeResultDivisor)
+}
+
+// usedOfClient returns what counts against the budget that the account shares with the client's other functions. Batches
+// and other requests count separately, or a function that is called in both ways could leave nothing for the others.
+func (a *account) usedOfClient() int64 {
+	if a.key.caller == 0 {
+		return a.quota.results - a.quota.batchResults
+	}
+	return a.quota.batchResults + a.quota.unread.Load()
 }
 
 // leavesHalfOf reports whether the account has reserved less of a shared budget than remains free. used is what all
@@ -273,6 +286,8 @@ func (a *account) reconcile() {
 	a.controller.addResults(a.quota, charge-a.charged)
 	if usage := a.quota.graphs; usage != nil {
 		usage.add(a.key, charge-a.charged)
+	} else if a.key.caller != 0 {
+		a.quota.batchResults += charge - a.charged
 	}
 	a.controller.results.computing += charge - a.charged
 	a.controller.results.charged += min(charge, 1) - min(a.charged, 1)

@@ -7,7 +7,7 @@ package admission
 // A function may hold a reservation while it waits for a nested graph, which must therefore never depend on budget that
 // its ancestors can hold. Those are calls of clients, or graphs of a lower depth. So graphs ignore the node's budget, and
 // each depth has a reserve for when the shared quota is used up. The reserves halve with each depth, which keeps their sum
-// below half of the quota.
+// below half of the quota. Depth 0 has none, and instead does not count what the other depths use.
 
 // maxIdleGraphAccounts is maxIdleAccounts for the quota of graphs, which has many callers.
 const maxIdleGraphAccounts = 1024
@@ -56,6 +56,10 @@ func (a *account) graphHasBudget() bool {
 	// The callers of one function leave a part to other functions, and its batches leave another part to its other callers.
 	part := shared / headroomDivisor
 	leavesParts := ofFunction+min(a.charged, part) < shared-part
-	fitsShared := leavesParts && a.leavesHalfOf(shared, a.quota.results)
+	used := a.quota.results
+	if a.key.depth == 0 {
+		used = usage.byDepth[0]
+	}
+	fitsShared := leavesParts && a.leavesHalfOf(shared, used)
 	return (fitsReserve || fitsShared) && a.hasHeadroom()
 }
