@@ -116,6 +116,10 @@ func unchanged(a, b os.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
+	// A pipe has no versions: writing changes its time, and opening it again would wait for another writer.
+	if a.Mode()&os.ModeNamedPipe != 0 {
+		return os.SameFile(a, b)
+	}
 	return a.Size() == b.Size() && a.ModTime().Equal(b.ModTime()) && os.SameFile(a, b)
 }
 
