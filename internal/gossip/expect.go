@@ -39,7 +39,12 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 // take its partial view for the cluster then, or it would claim the keys of other nodes.
 func (m *Machine) firstExchangeIsOpen(now time.Duration) bool {
 	hasJustStarted := now-m.self.since < firstContactTimeout && !m.leaving()
-	return hasJustStarted && m.view.live > 1 && !slices.ContainsFunc(m.links.sorted, func(l *link) bool { return l.compared })
+	if !hasJustStarted || m.view.live < 2 || slices.ContainsFunc(m.links.sorted, func(l *link) bool { return l.compared }) {
+		return false
+	}
+	// No exchange will come if all peers have failed.
+	mayConnect := func(r *record) bool { return r != m.self && r.dialable() && r.dialing.failures == 0 }
+	return len(m.links.sorted) > 0 || slices.ContainsFunc(m.view.sorted, mayConnect)
 }
 
 // ExpectsLinks reports whether the local node accepts no connections and is still connecting to its monitors, which are to

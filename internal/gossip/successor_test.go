@@ -64,3 +64,14 @@ func TestNewNodeExpectsMetadataWhileItsLinkIsReplaced(t *testing.T) {
 		t.Error("want metadata to be expected at first, but not for long")
 	}
 }
+
+func TestNewNodeExpectsNoMetadataOnceItsPeersHaveFailed(t *testing.T) {
+	l := newFixture("self")
+	l.addPeers("a", "b")
+	l.drop("a", gossip.Lost)
+	l.drop("b", gossip.Lost)
+	l.finishDials(gossip.Refused)
+	if l.m.ExpectsMetadata(l.now) {
+		t.Error("metadata is expected, so calls would wait in vain")
+	}
+}
