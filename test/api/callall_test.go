@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -186,6 +187,27 @@ func TestCallAllLocs(t *testing.T) {
 			slices.Sort(got)
 			if diff := cmp.Diff(row.want, got); diff != "" {
 				t.Error(diff)
+			}
+		}
+	})
+}
+
+func TestAllLocsBehindACache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("a", func() {})
+		node.Server().MustRegister("b", func() {})
+		var results sync.Map
+		client := node.Client(mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				v, err := next(ctx, inv)
+				first, _ := results.LoadOrStore(fmt.Sprint(inv.Function, inv.Args), v)
+				return first.(mpreg.Value), err
+			}
+		}))
+		for _, function := range []string{"a", "b"} {
+			for _, err := range client.With(mpreg.AllLocs()).CallAll(t.Context(), function) {
+				testkit.Must(t, err)
 			}
 		}
 	})
