@@ -103,13 +103,16 @@ func (p presence) replaces(o *formerOffer, resource string) bool {
 	if !slices.Contains(instanceKeys, keyOf(resource)) {
 		return false
 	}
+	// Releases run side by side for as long as a canary takes, and the older one remains after a rollback.
+	retired := keyOf(resource) == "release" && o.cause != wire.NodeDied
 	notBefore := o.since
 	if o.cause != wire.NodeDied {
 		notBefore = notBefore.Add(-replacementLead)
 	}
 	for loc := range p.of(o.function) {
 		at := p.appeared[loc]
-		if keyOf(loc) == keyOf(resource) && !at.Before(notBefore) && at.Sub(p.appeared[resource]) > startSpread {
+		isNew := !at.Before(notBefore) && at.Sub(p.appeared[resource]) > startSpread
+		if keyOf(loc) == keyOf(resource) && (isNew || retired) {
 			return true
 		}
 	}

@@ -267,8 +267,6 @@ func TestReleaseRetiredSlowly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRollout(t)
 		r.complete(2 * time.Minute)
-		r.wantProblems("after the rollout", "warning")
-		testkit.Pass(time.Hour)
-		r.wantProblems("an hour later")
+		r.wantProblems("after the rollout")
 	})
 }
