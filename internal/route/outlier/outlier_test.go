@@ -434,3 +434,23 @@ func TestSlowProviderGetsOneMoreWarmUp(t *testing.T) {
 		t.Errorf("after the warm-up it had %d calls, want only probes", got)
 	}
 }
+
+// The only call of the alternative was late, as a first call is if it has to connect.
+func TestHangBesideALateAlternative(t *testing.T) {
+	for name, test := range map[string]struct {
+		alternative, subject Outcome
+		ejected              bool
+	}{
+		"only the subject times out": {Succeeded, Interrupted, true},
+		"both are late":              {Succeeded, Succeeded, false},
+		"both time out":              {Interrupted, Interrupted, false},
+	} {
+		p := &pair{subject: newProvider(), alternative: newProvider(), now: int64(time.Hour)}
+		p.calls(20, 10*ms, Succeeded)
+		p.swapped(func() { p.calls(1, 200*ms, test.alternative) })
+		p.calls(8, time.Second, test.subject)
+		if got := p.subject.IsEjected(p.now); got != test.ejected {
+			t.Errorf("%s: ejected: %v, want %v", name, got, test.ejected)
+		}
+	}
+}
