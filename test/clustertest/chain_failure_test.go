@@ -276,3 +276,27 @@ func TestChainStops(t *testing.T) {
 		wantStopped(c)
 	})
 }
+
+func TestFollowerOfLostChainWaitsForRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := mpreg.Func(func(n int) int {
+			time.Sleep(time.Second)
+			return n + 1
+		}, mpreg.Idempotent())
+		c := mpregtest.NewCluster(t, 3)
+		c.Node(1).Server().MustRegister("a", slow)
+		c.Node(1).Server().MustRegister("b", slow)
+		c.WaitConverged()
+		time.AfterFunc(100*time.Millisecond, func() { c.Node(2).Server().MustRegister("a", slow) })
+		time.AfterFunc(500*time.Millisecond, c.Node(1).Kill)
+		time.AfterFunc(10*time.Second, func() { c.Node(2).Server().MustRegister("b", slow) })
+
+		r := mpreg.NewRequest()
+		last := r.Add("b", r.Add("a", 0))
+		response, err := c.Node(0).Server().Client().With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)).Do(t.Context(), r)
+		testkit.Must(t, err)
+		if got, err := mpreg.Get[int](response, last); got != 2 {
+			t.Errorf("got %d and error %v, want 2", got, err)
+		}
+	})
+}

@@ -56,8 +56,10 @@ func (t *Task) outOfTargets(err error, mayRetry bool) step {
 	err = picker.ExplainRestart(q, err)
 	// Unserved means that the call did not start for lack of a provider, which may still appear.
 	unserved := func() bool { return verdict.Of(err).IsUnserved() }
+	// A follower of a lost chain may have run, but it would wait here if its leader had been sent alone.
+	mayWait := !t.ranBefore() || (!t.spec.Rerun && t.previousErr == errChainLost) //nolint:errorlint // it is never wrapped
 	outlook := balancer.Outlook{
-		Requested: t.request.job.Request.WaitForRoute && !t.ranBefore() && unserved(),
+		Requested: t.request.job.Request.WaitForRoute && mayWait && unserved(),
 		Owner:     q.Owned() && (t.history.targetGone() || unserved()),
 	}
 	if mayRetry && rpcerr.IsRestarting(err) && !t.spec.Optional {
