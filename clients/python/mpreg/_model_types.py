@@ -68,6 +68,8 @@ def validated(base: Type, plain: Type, compiled: Compiled) -> Type:
             # These depend on how the value was sent, which pydantic does not know.
             if (type(value), plain.native) in ((bytes, (str,)), (float, (decimal.Decimal,))):
                 value = plain.convert(value, strict)
+            elif type(value) is bytes and compiled.decodes_bytes and compiled.write:
+                value = compiled.write(value)
             result = _validate(compiled.validate, part.complete, part.prepare(value))
             return list(result) if isinstance(result, Iterator) else result  # as for an Iterable without rules
         except Exception as error:  # validators may raise anything

@@ -34,8 +34,7 @@ def _is_customized(cls: Any) -> bool:
         return True
     if any(f.serialization_alias or f.validation_alias or f.exclude for f in _field_infos(cls).values()):
         return True
-    forms = _serializers.forms_of(cls)
-    return any(form > _serializers.Form.NESTED for _, form in [("", forms.whole), *forms.fields.values()])
+    return _serializers.forms_of(cls).has_serializer
 
 
 def _is_version_2(cls: type) -> bool:

@@ -41,6 +41,10 @@ class Forms:
     fields: Mapping[str, tuple[str, Form]]  # the key in a message and the form, by name
     parsed: frozenset[str] = frozenset()  # the fields with a declared form that their validation reads back
 
+    @functools.cached_property
+    def has_serializer(self) -> bool:
+        return self.whole > Form.NESTED or any(form > Form.NESTED for _, form in self.fields.values())
+
 
 def dump(model: Any) -> Any:
     """Returns a model or a pydantic dataclass as it is sent."""
@@ -145,7 +149,7 @@ def _apply_nested(value: Any, dumped: Any, whole: bool = True) -> Any:
 def _apply_model(model: Any, dumped: Any, whole: bool = True) -> Any:
     cls = model.__class__
     forms = forms_of(cls)
-    if forms.whole > Form.NESTED:
+    if forms.has_serializer:
         cls = _dumped_as(model, dumped)
         forms = forms_of(cls)
     if whole and forms.whole > Form.NESTED:

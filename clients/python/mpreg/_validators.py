@@ -23,6 +23,7 @@ class Compiled:
     validate: Validator
     write: Callable[[Any], Any] | None = None  # returns a value in its declared form, if the annotation has one
     parses: bool = False  # validate reads that form, so that text need not be base64
+    decodes_bytes: bool = False  # validate decodes even bytes, as for pydantic.Base64Bytes
 
 
 def has_rules(marked: Any) -> bool:
@@ -92,13 +93,13 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
         if all(map(_is_for_version_1, marked)):
             return Compiled(_version_1_validator(pydantic, annotation))
         adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
-        if _serializers.encodes_bytes(adapter):  # which would be encoded twice
+        if encoded := _serializers.encodes_bytes(adapter):  # which would be encoded twice
             adapter = _adapter(annotation, "utf8")
     except Exception:  # building a schema runs the annotation's own code
         return None
     form, parses = _serializers.annotation_forms(adapter)
     write = functools.partial(_serializers.dump_annotated, adapter, form) if form > form.NESTED else None
-    return Compiled(functools.partial(_validate_only_element, adapter.validator), write, parses)
+    return Compiled(functools.partial(_validate_only_element, adapter.validator), write, parses, encoded)
 
 
 def _is_for_version_1(marked: Any) -> bool:

@@ -147,6 +147,14 @@ class FormTest(unittest.TestCase):
             page = pydantic.create_model("Page", cards=(list[declared], ...))(cards=[Stored()])
             self.assertEqual(sent(page), page.model_dump(mode="json"))
 
+    def test_field_serializer_hides_what_a_subclass_adds(self):
+        wrap = pydantic.WrapSerializer(lambda value, write: write(value))
+        stored = pydantic.create_model("Stored", __base__=self.card, pin=(str, "secret"))
+        wallet = pydantic.create_model("Wallet", card=(Annotated[self.card, wrap], ...))
+        narrowed = pydantic.create_model("Narrowed", __base__=wallet, card=(Annotated[stored, wrap], stored()))
+        page = pydantic.create_model("Page", wallet=(wallet, narrowed()))()
+        self.assertEqual(sent(page), {"wallet": {"card": {"number": "****"}}})
+
     def test_serializer_does_not_get_a_missing_result(self):
         def find() -> Annotated[bytes, pydantic.PlainSerializer(bytes.hex)]: ...
 
@@ -165,6 +173,7 @@ class FormTest(unittest.TestCase):
         model = pydantic.create_model("File", data=(pydantic.Base64Bytes, ...))
         self.assertEqual(sent(Signature(echo, True).write_result(b"\xff")), "/w==")
         self.assertEqual(convert(pydantic.Base64Bytes, "/w==", strict=True), b"\xff")
+        self.assertEqual(convert(pydantic.Base64Bytes, b"abcd"), b"abcd")
         self.assertEqual(sent(convert(model, {"data": "/w=="}, strict=True)), {"data": "/w=="})
 
     def test_dataclass_in_a_model_is_validated(self):
