@@ -3,6 +3,7 @@ package codec
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 
@@ -62,7 +63,9 @@ func (e encoder) orderedObject(dst []byte, object orderedObject, depthLeft int) 
 
 // verbatimFloat appends f, which was parsed from text. If f would print differently, it appends a decimal fraction.
 func (e encoder) verbatimFloat(dst, text []byte, f float64) ([]byte, error) {
-	if printed, _ := appendFinite(nil, f, 64, true); bytes.Equal(printed, text) {
+	printed, _ := appendFinite(nil, f, 64, true)
+	isNegativeZero := f == 0 && math.Signbit(f) // which a decimal fraction cannot express
+	if isNegativeZero || bytes.Equal(printed, text) {
 		return appendCBORFloat(dst, f), nil
 	}
 	digits, power, _ := strings.Cut(strings.ToLower(string(text)), "e")

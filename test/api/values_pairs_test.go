@@ -155,3 +155,16 @@ func TestCollectedItemsShareACodec(t *testing.T) {
 		}
 	})
 }
+
+func TestCollectedInterfacesKeepTheirBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("mixed", func() iter.Seq2[any, error] {
+			return func(yield func(any, error) bool) { _ = yield(specimen.Verbatim("1.50"), nil) && yield([]byte{1}, nil) }
+		})
+		got, err := mpreg.Call[[]any](t.Context(), node.Client(mpreg.WithCodec(codec.CBOR{})), "mixed")
+		if want := []any{1.5, []byte{1}}; !reflect.DeepEqual(got, want) {
+			t.Errorf("got %v and error %v, want %v", got, err, want)
+		}
+	})
+}
