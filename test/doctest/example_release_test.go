@@ -266,6 +266,9 @@ func TestReleaseRetiredSlowly(t *testing.T) {
 	testkit.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		r := newRollout(t)
+		_, err := r.client.With(mpreg.At("release=1")).Call(t.Context(), "total", "no cart")
+		testkit.WantError(t, "a mistake before the rollout", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+		testkit.Pass(diagnosis.RecentFor)
 		r.complete(2 * time.Minute)
 		r.wantProblems("after the rollout")
 	})
