@@ -280,7 +280,7 @@ func TestChainStops(t *testing.T) {
 func TestFollowerOfLostChainWaitsForRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := mpreg.Func(func(n int) int {
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			return n + 1
 		}, mpreg.Idempotent())
 		c := mpregtest.NewCluster(t, 3)
