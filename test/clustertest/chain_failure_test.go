@@ -203,8 +203,8 @@ func TestChainLost(t *testing.T) {
 	}
 }
 
-// TestChainLostWhileWaitingForRoute checks that a follower of a lost chain does not wait for a provider: if the
-// caller then gave up, it would be reported as not executed.
+// TestChainLostWhileWaitingForRoute checks that a follower of a lost chain is not reported as unexecuted if its wait for
+// a provider times out.
 func TestChainLostWhileWaitingForRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newChainRig(t)
@@ -214,8 +214,8 @@ func TestChainLostWhileWaitingForRoute(t *testing.T) {
 		done := c.start(t.Context())
 		c.provide(2, "a", func(_ context.Context, s string) (string, error) { testkit.Pass(20 * time.Second); return s, nil }, mpreg.Idempotent())
 		c.Node(1).Kill()
-		if e := nodetest.AsError(t, (<-done).Err); e.Code != mpreg.NotFound || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
-			t.Errorf("got %v, want not_found, Command %q and executed maybe", e, "b")
+		if e := nodetest.AsError(t, (<-done).Err); e.Code != mpreg.DeadlineExceeded || e.Command != "b" || e.Executed != mpreg.ExecutedMaybe {
+			t.Errorf("got %v, want deadline_exceeded, Command %q and executed maybe", e, "b")
 		}
 	})
 }
@@ -280,7 +280,7 @@ func TestChainStops(t *testing.T) {
 func TestFollowerOfLostChainWaitsForRoute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := mpreg.Func(func(n int) int {
-			<-time.After(time.Second)
+			testkit.Pass(time.Second)
 			return n + 1
 		}, mpreg.Idempotent())
 		c := mpregtest.NewCluster(t, 3)
