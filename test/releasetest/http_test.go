@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -69,10 +70,16 @@ func (r response) shape(t *testing.T) []string {
 	return shape
 }
 
+// schemaPath matches the paths of the schemas in an OpenAPI document, where true and {} mean the same.
+var schemaPath = regexp.MustCompile(`^\.paths\..*\.(schema|items|prefixItems\[\])$`)
+
 func jsonShape(path string, v any) []string {
 	switch path {
 	case ".error.code", ".error.name", ".error.details.executed": // clients branch on these values
 		return []string{fmt.Sprintf("%s = %v", path, v)}
+	}
+	if v == true && schemaPath.MatchString(path) {
+		v = map[string]any{}
 	}
 	shape := []string{fmt.Sprintf("%s %T", path, v)}
 	switch v := v.(type) {
