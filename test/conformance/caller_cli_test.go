@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -58,7 +59,11 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 		args = append(args, "--key="+r.key)
 	}
 	process := exec.CommandContext(ctx, filepath.Join(cliDir, "mpreg"), append(args, "--output=json", "--timeout="+r.timeout.String())...)
-	process.Cancel = func() error { return process.Process.Signal(os.Interrupt) }
+	// Windows cannot send an interrupt to another process. There the command is killed, which must cancel its call too.
+	interrupts := runtime.GOOS != "windows"
+	if interrupts {
+		process.Cancel = func() error { return process.Process.Signal(os.Interrupt) }
+	}
 	process.WaitDelay = testkit.Patience
 	var stderr bytes.Buffer
 	process.Dir, process.Env, process.Stdin, process.Stderr = cliDir, c.env, bytes.NewReader(graph), &stderr
@@ -69,6 +74,8 @@ func (c cliCaller) send(ctx context.Context, r request) response {
 	}
 	output, err := runProcess(process, r)
 	switch {
+	case err != nil && ctx.Err() != nil && !interrupts:
+		return disconnected(ctx, err)
 	case err != nil:
 		return parseError(stderr.Bytes())
 	case plain:
