@@ -71,7 +71,7 @@ func (r response) shape(t *testing.T) []string {
 }
 
 // schemaPath matches the paths of the schemas in an OpenAPI document, where true and {} mean the same.
-var schemaPath = regexp.MustCompile(`^\.paths\..*\.(schema|items|prefixItems\[\])$`)
+var schemaPath = regexp.MustCompile(`^\.paths\..*\.(schema|items|prefixItems\[\]|properties\.\w+)$`)
 
 func jsonShape(path string, v any) []string {
 	switch path {
