@@ -295,10 +295,10 @@ class _SchemaReader:
 
     def parses(self, root: Any, config: Mapping[str, Any]) -> bool:
         """Reports whether a schema has a validator or a setting that can decode text."""
-        return "val_json_bytes" in config or any(
-            node["type"] in ("function-before", "function-wrap", "function-plain") or _has_encoder(node)
-            for node in self.nodes(root)
-        )
+        decoders = {"function-before", "function-wrap", "function-plain"}
+        if "val_json_bytes" in config:
+            decoders.add("bytes")
+        return any(node["type"] in decoders or _has_encoder(node) for node in self.nodes(root))
 
     def nodes(self, root: Any) -> Iterator[Mapping[str, Any]]:
         """Yields the nodes of a schema, without entering the models in it."""

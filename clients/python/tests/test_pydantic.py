@@ -155,6 +155,14 @@ class FormTest(unittest.TestCase):
         page = pydantic.create_model("Page", wallet=(wallet, narrowed()))()
         self.assertEqual(sent(page), {"wallet": {"card": {"number": "****"}}})
 
+    def test_strict_model_with_bytes_converts_a_masked_field(self):
+        class Payment(pydantic.BaseModel, strict=True, val_json_bytes="base64"):
+            scan: bytes
+            card: tuple[datetime.date, self.masked]
+
+        got = convert(Payment, {"scan": "", "card": ["2020-02-24", "****"]}, strict=True)
+        self.assertEqual(got.card, (datetime.date(2020, 2, 24), "****"))
+
     def test_serializer_does_not_get_a_missing_result(self):
         def find() -> Annotated[bytes, pydantic.PlainSerializer(bytes.hex)]: ...
 
