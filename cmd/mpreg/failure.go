@@ -128,7 +128,7 @@ func (f *callFailure) write(w io.Writer) {
 	}
 	line("error: ", e.Message)
 	details := maps.Clone(e.Details)
-	delete(details, detailBadResult)
+	deleteStatusDetails(details)
 	width := minFactWidth
 	for key := range details {
 		if n := screen.Cells(screen.Printable(key)); n <= maxFactWidth {
@@ -236,7 +236,7 @@ func newJSONError(e *mpreg.Error) jsonError {
 		}
 	}
 	maps.Copy(details, e.Details)
-	delete(details, detailBadResult)
+	deleteStatusDetails(details)
 	return jsonError{Code: int(e.Code), Name: e.Code.String(), Message: e.Message, Details: details}
 }
 
@@ -259,5 +259,8 @@ func (t *target) warn(w io.Writer, text string) {
 	fmt.Fprintf(w, "mpreg: %s\n", screen.Printable(text))
 }
 
-// detailBadResult is not printed. It exists for [mpreg.HTTPStatus], and adds nothing to the message.
-const detailBadResult = "bad_result"
+// deleteStatusDetails removes the details that exist for [mpreg.HTTPStatus]. They add nothing to the message.
+func deleteStatusDetails(details map[string]any) {
+	delete(details, "bad_result")
+	delete(details, "undecodable")
+}

@@ -121,13 +121,16 @@ func (f *Func) decodeVariadic(fr *frame, args []codec.Value) error {
 	return nil
 }
 
+// A codecMismatch is a codec's error for a value that does not fit its destination.
+type codecMismatch interface {
+	error
+	Place() string
+	Reason() string
+}
+
 // describeMismatch rewrites a type mismatch in JSON terms, because callers may use any language.
 func describeMismatch(err error) error {
-	mismatch, ok := errors.AsType[interface {
-		error
-		Place() string
-		Reason() string
-	}](err)
+	mismatch, ok := errors.AsType[codecMismatch](err)
 	if !ok {
 		return err
 	}
@@ -153,5 +156,16 @@ func (e *mismatchError) Unwrap() error { return e.cause }
 func argumentError(i int, want reflect.Type, err error) error {
 	e := invalidArgument("cannot decode args[%d] as %s: %w", i, typeName(want), describeMismatch(err))
 	e.Details["argument"] = int64(i) // the type that remote callers decode
+	e.Details[rpcerr.DetailUndecodable] = undecodablePath(err)
 	return e
+}
+
+// undecodablePath returns the path to the value that caused a decoding error, or "" for the whole
+// argument. It truncates the path, because map keys can have any length.
+func undecodablePath(err error) string {
+	mismatch, ok := errors.AsType[codecMismatch](err)
+	if !ok {
+		return ""
+	}
+	return fmt.Sprintf("%.256s", mismatch.Place())
 }

@@ -7,6 +7,7 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -90,6 +91,7 @@ func (p *inputParam) argumentError(err error) error {
 	}
 	e := invalidArgument("cannot decode args[%d] as %s: %w", p.index, p, err)
 	e.Details["argument"] = int64(p.index)
+	e.Details[rpcerr.DetailUndecodable] = undecodablePath(err)
 	return e
 }
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -9,36 +10,52 @@ import (
 )
 
 // AttributeMismatch returns e, the error of one of commands. It marks e as an error about a result if
-// the argument that could not be decoded consists of a reference. The provider cannot do that, because
-// it does not know where its arguments came from.
+// a reference supplied the value that could not be decoded. The provider cannot do that, because it does
+// not know where its arguments came from.
+//
+// A failed validation is never marked. Its subject may be a user's data that an earlier command has
+// passed through.
 func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
-	pointer, ok := undecodableArgument(e)
+	path, ok := undecodablePath(e)
 	if !ok {
 		return e
 	}
+	suppliedValue := func(ref wire.Ref) bool { return covers(ref.Pointer, path) }
 	for i := range commands {
 		cmd := &commands[i]
 		isElement := cmd.FansOut() && strings.HasPrefix(e.Command, cmd.Name+"[")
-		if (cmd.Name == e.Command || isElement) && cmd.Refs.Has(pointer) {
+		if (cmd.Name == e.Command || isElement) && slices.ContainsFunc(cmd.Refs, suppliedValue) {
 			return e.AboutResult()
 		}
 	}
 	return e
 }
 
-// undecodableArgument returns the pointer to the argument that e rejects for its type.
-func undecodableArgument(e *rpcerr.Error) (pointer string, ok bool) {
-	if e.Code != rpcerr.InvalidArgument || e.Executed != rpcerr.ExecutedNo {
+// undecodablePath returns the path to the value that e rejects for its type, such as args[0].items[1].
+func undecodablePath(e *rpcerr.Error) (string, bool) {
+	path, ok := e.Details[rpcerr.DetailUndecodable].(string)
+	if !ok || e.Code != rpcerr.InvalidArgument || e.Executed != rpcerr.ExecutedNo {
 		return "", false
 	}
-	// Only the message tells this from a failed validation, whose subject may be a user's data that
-	// an earlier command has passed through.
-	if !strings.HasPrefix(e.Message, "cannot decode ") {
-		return "", false
+	if path != "" && path[0] != '[' {
+		path = "." + path
 	}
 	if keyword, ok := e.Details["keyword"].(string); ok {
-		return FormatPointer("kwargs", keyword), true
+		return "kwargs." + keyword + path, true
 	}
 	index, ok := e.Details["argument"].(int64)
-	return fmt.Sprintf("/args/%d", index), ok
+	return fmt.Sprintf("args[%d]%s", index, path), ok
+}
+
+// dotted rewrites items[1] as items.1, because a JSON pointer does not distinguish indexes from keys.
+var dotted = strings.NewReplacer("[", ".", "]", "")
+
+// covers reports whether a JSON pointer names the value at path, or a value that contains it.
+func covers(pointer, path string) bool {
+	tokens, err := ParsePointer(pointer)
+	if err != nil {
+		return false
+	}
+	prefix := dotted.Replace(strings.Join(tokens, "."))
+	return strings.HasPrefix(dotted.Replace(path)+".", prefix+".")
 }

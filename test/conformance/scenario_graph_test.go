@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -54,6 +55,25 @@ func graphFailFast(c *cell) {
 	c.awaitCanceled(running)
 	c.awaitIdle()
 	c.wantRuns(never, 0)
+}
+
+func statusOfMismatch(c *cell) {
+	client, p := c.goClient(), c.newProbe()
+	wantStatus := func(r *mpreg.Request, want int) {
+		c.Helper()
+		_, err := client.Do(c.ctx, r)
+		if got := mpreg.HTTPStatus(err); got != want {
+			c.Errorf("got status %d for %v, want %d", got, err, want)
+		}
+	}
+	wrongResult := mpreg.NewRequest()
+	wrongResult.Add("fail", p.key, wrongResult.Add("identity", 7))
+	wantStatus(wrongResult, http.StatusInternalServerError)
+
+	wrongLiteral := mpreg.NewRequest()
+	wrongLiteral.Add("fail", wrongLiteral.Add("identity", p.key), 7)
+	wantStatus(wrongLiteral, http.StatusBadRequest)
+	c.wantRuns(p, 0)
 }
 
 func chainFailure(c *cell) {

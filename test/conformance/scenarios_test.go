@@ -93,6 +93,7 @@ var scenarios = []scenario{
 	{"graph/after", graphOrder, "A command starts only when its predecessor has succeeded, and both results are returned."},
 	{"graph/fail-fast", graphFailFast, "The first failure cancels running commands and starts no others."},
 	{"graph/chain-failure", chainFailure, "A failure within a chain names its command, and repeats or starts no other."},
+	{"graph/http-status", statusOfMismatch, "`HTTPStatus` is 500 if a result has the wrong type for the next command, and 400 if a literal has."},
 	{"graph/chain-cancel", chainCanceled, "Cancellation reaches the running command of a chain, and starts no other."},
 
 	{"fan-out/map", mapOverResult, "A command maps over a result, a field or another map, in order."},
@@ -218,7 +219,7 @@ var exclusions = []exclusion{
 	},
 	{[]string{"values/mixed"}, []string{worker, pythonWorker, javascriptWorker}, "The result is a Go type with marshal methods."},
 	{
-		[]string{"values/own-types"},
+		[]string{"values/own-types", "graph/http-status"},
 		[]string{worker, javascriptWorker}, "The worker does not convert arguments.",
 	},
 	{
@@ -335,5 +336,9 @@ var exclusions = []exclusion{
 			"membership/prefix",
 		},
 		[]string{stubsCaller}, "Generated code fixes the methods, their kinds and their types.",
+	},
+	{
+		[]string{"graph/http-status"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "The scenario uses the Go client's API.",
 	},
 }

@@ -23,6 +23,7 @@ func registerStatusFunctions(s *mpreg.Server) {
 	s.MustRegister("text", text)
 	s.MustRegister("texts", func(n int) iter.Seq2[string, error] { return oneItem(text(n)) })
 	s.MustRegister("book", func(booking) {})
+	s.MustRegister("sum", func(map[string][]int) {})
 	s.MustRegister("fail", func(code int) error { return mpreg.Errorf(mpreg.Code(code), "failed") })
 	s.MustRegister("upload", firstError[string])
 	s.MustRegister("relay", func(ctx context.Context, fn string, arg any) (int, error) {
@@ -139,5 +140,31 @@ func TestStatusOfGraphs(t *testing.T) {
 		checkStatus(t, "intermediate result", err, mpreg.NotFound, 500)
 		_, err = mpreg.Get[int](response, last)
 		checkStatus(t, "Get", err, mpreg.InvalidArgument, 500)
+	})
+}
+
+func TestStatusOfPartOfArgument(t *testing.T) {
+	type lists = map[string][]any
+	synctest.Test(t, func(t *testing.T) {
+		client := statusNode(t).Client()
+		for _, test := range []struct {
+			name    string
+			literal lists
+			place   string
+			result  any
+			want    int
+		}{
+			{"wrong field", lists{}, "/args/0/a", "x", 500},
+			{"wrong element", lists{"a": {1, 2}}, "/args/0/a/1", "x", 500},
+			{"wrong part of the result", lists{}, "/args/0/a", []any{1, "x"}, 500},
+			{"key with separators", lists{}, "/args/0/a.b[0]~1", "x", 500},
+			{"wrong literal in the same list", lists{"a": {"x", 2}}, "/args/0/a/1", 1, 400},
+			{"wrong literal with a longer key", lists{"ab": {"x"}}, "/args/0/a", []int{1}, 400},
+		} {
+			r := mpreg.NewRequest()
+			r.Add("sum", test.literal).Put(test.place, r.Add("echo", test.result))
+			_, err := client.Do(t.Context(), r)
+			checkStatus(t, test.name, err, mpreg.InvalidArgument, test.want)
+		}
 	})
 }

@@ -212,7 +212,10 @@ class Signature:
             return self._types[parameter.name].apply(value, strict=True)
         except Mismatch as mismatch:
             place = f"args[{position}]" if isinstance(position, int) else f"kwargs.{position}"
-            raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **{detail: position}) from None
+            details = {detail: position}
+            if mismatch.wrong_type:
+                details["undecodable"] = mismatch.path.removeprefix(".")[:256]  # dict keys can have any length
+            raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **details) from None
 
     def schema(self) -> dict[str, Any]:
         """Returns the field "schema" of a registration."""
