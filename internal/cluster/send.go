@@ -66,7 +66,7 @@ func (s *sender) send(
 	r.Node = m.ID // makes a relay forward the request to m, instead of routing it
 	for _, relay := range relays {
 		if ctx.Err() != nil {
-			return nil, err
+			return response, err // err is nil if an earlier relay has responded with its failure
 		}
 		if !serves(s.table.stateOf(m.ID), r.Fetch != nil) { // m went away while earlier relays tried
 			break
