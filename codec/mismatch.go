@@ -51,6 +51,19 @@ func (m *mismatchError) Place() string {
 	return strings.TrimPrefix(b.String(), ".")
 }
 
+// Path returns the keys and indexes that lead to the value. Unlike Place, it is unambiguous for any key.
+func (m *mismatchError) Path() []string {
+	path := make([]string, 0, len(m.steps))
+	for _, step := range slices.Backward(m.steps) {
+		key, isField := strings.CutPrefix(step, ".")
+		if !isField {
+			key = strings.Trim(step, "[]")
+		}
+		path = append(path, key)
+	}
+	return path
+}
+
 // Reason describes the mismatch, completing a sentence whose subject is the value.
 func (m *mismatchError) Reason() string {
 	switch {

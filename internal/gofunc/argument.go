@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"reflect"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -124,6 +125,7 @@ func (f *Func) decodeVariadic(fr *frame, args []codec.Value) error {
 // A codecMismatch is a codec's error for a value that does not fit its destination.
 type codecMismatch interface {
 	error
+	Path() []string
 	Place() string
 	Reason() string
 }
@@ -160,12 +162,24 @@ func argumentError(i int, want reflect.Type, err error) error {
 	return e
 }
 
-// undecodablePath returns the path to the value that caused a decoding error, or "" for the whole
-// argument. It truncates the path, because map keys can have any length.
-func undecodablePath(err error) string {
+// maxPathBytes limits the path in an error's details, because map keys can have any length.
+const maxPathBytes = 1 << 10
+
+// undecodablePath returns the path to the value that caused a decoding error, in the type that remote
+// callers decode. The path is empty for the whole argument. If it is too long, it ends at an enclosing value.
+func undecodablePath(err error) []any {
+	path := []any{}
 	mismatch, ok := errors.AsType[codecMismatch](err)
 	if !ok {
-		return ""
+		return path
 	}
-	return fmt.Sprintf("%.256s", mismatch.Place())
+	size := 0
+	for _, key := range mismatch.Path() {
+		size += len(key) + 1
+		if size > maxPathBytes || !utf8.ValidString(key) {
+			break
+		}
+		path = append(path, key)
+	}
+	return path
 }

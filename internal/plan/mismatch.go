@@ -16,11 +16,11 @@ import (
 // A failed validation is never marked. Its subject may be a user's data that an earlier command has
 // passed through.
 func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
-	path, ok := undecodablePath(e)
+	pointer, ok := undecodableValue(e)
 	if !ok {
 		return e
 	}
-	suppliedValue := func(ref wire.Ref) bool { return covers(ref.Pointer, path) }
+	suppliedValue := func(ref wire.Ref) bool { return strings.HasPrefix(pointer+"/", ref.Pointer+"/") }
 	for i := range commands {
 		cmd := &commands[i]
 		isElement := cmd.FansOut() && strings.HasPrefix(e.Command, cmd.Name+"[")
@@ -31,31 +31,23 @@ func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
 	return e
 }
 
-// undecodablePath returns the path to the value that e rejects for its type, such as args[0].items[1].
-func undecodablePath(e *rpcerr.Error) (string, bool) {
-	path, ok := e.Details[rpcerr.DetailUndecodable].(string)
-	if !ok || e.Code != rpcerr.InvalidArgument || e.Executed != rpcerr.ExecutedNo {
+// undecodableValue returns the pointer to the value that e rejects for its type, such as /args/0/items/1.
+func undecodableValue(e *rpcerr.Error) (pointer string, ok bool) {
+	path, ok := e.Details[rpcerr.DetailUndecodable].([]any)
+	if !ok || e.Code != rpcerr.InvalidArgument {
 		return "", false
 	}
-	if path != "" && path[0] != '[' {
-		path = "." + path
-	}
+	tokens := []string{"args", fmt.Sprint(e.Details["argument"])}
 	if keyword, ok := e.Details["keyword"].(string); ok {
-		return "kwargs." + keyword + path, true
+		tokens = []string{"kwargs", keyword}
 	}
-	index, ok := e.Details["argument"].(int64)
-	return fmt.Sprintf("args[%d]%s", index, path), ok
-}
-
-// dotted rewrites items[1] as items.1, because a JSON pointer does not distinguish indexes from keys.
-var dotted = strings.NewReplacer("[", ".", "]", "")
-
-// covers reports whether a JSON pointer names the value at path, or a value that contains it.
-func covers(pointer, path string) bool {
-	tokens, err := ParsePointer(pointer)
-	if err != nil {
-		return false
+	if item, ok := e.Details["item"]; ok {
+		tokens = append(tokens, fmt.Sprint(item))
+	} else if e.Executed != rpcerr.ExecutedNo {
+		return "", false // only the items of an input stream are decoded while the function runs
 	}
-	prefix := dotted.Replace(strings.Join(tokens, "."))
-	return strings.HasPrefix(dotted.Replace(path)+".", prefix+".")
+	for _, key := range path {
+		tokens = append(tokens, fmt.Sprint(key))
+	}
+	return FormatPointer(tokens...), true
 }

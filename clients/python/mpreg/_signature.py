@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import functools
 import inspect
+import itertools
 import json
 import sys
 from collections.abc import Callable, Iterator
@@ -31,6 +32,12 @@ class ArgumentError(Exception):
     def __init__(self, message: str, **details: Any) -> None:
         super().__init__(message)
         self.details = details
+
+
+def _shortened(path: list[str], limit: int = 1024) -> list[str]:
+    """Returns the start of a path for an error's details, because dict keys can have any length."""
+    sizes = itertools.accumulate(len(key) + 1 for key in path)
+    return [key for key, size in zip(path, sizes, strict=True) if size <= limit]
 
 
 def layers(run: Any) -> Iterator[Any]:
@@ -212,9 +219,9 @@ class Signature:
             return self._types[parameter.name].apply(value, strict=True)
         except Mismatch as mismatch:
             place = f"args[{position}]" if isinstance(position, int) else f"kwargs.{position}"
-            details = {detail: position}
-            if mismatch.wrong_type:
-                details["undecodable"] = mismatch.path.removeprefix(".")[:256]  # dict keys can have any length
+            details: dict[str, Any] = {detail: position}
+            if mismatch.undecodable is not None:
+                details["undecodable"] = _shortened(mismatch.undecodable)
             raise ArgumentError(f"{place}{mismatch.path}: {mismatch.reason}", **details) from None
 
     def schema(self) -> dict[str, Any]:

@@ -153,9 +153,29 @@ def _survives_json(value: Any) -> bool:
     return is_standard and not isinstance(value, bytes | bytearray | memoryview)
 
 
+class Summary(ValueError):
+    """A shortened ValidationError. undecodable is the path to a value of the wrong type, if that is the cause."""
+
+    def __init__(self, message: str, undecodable: list[str] | None = None) -> None:
+        super().__init__(message)
+        self.undecodable = undecodable
+
+
 def summarized(error: Exception, skip: int = 0) -> Exception:
     """Returns a ValidationError as one line that quotes no input. It omits the first skip steps of each path."""
     if not (type(error).__module__.startswith("pydantic") and hasattr(error, "errors")):
         return error
-    reasons = (f"{'.'.join(map(str, e['loc'][skip:]))}: {e['msg']}" for e in error.errors()[:_MAX_REASONS])
-    return ValueError("; ".join(reason.removeprefix(": ") for reason in reasons))
+    errors = error.errors()
+    reasons = (f"{'.'.join(map(str, e['loc'][skip:]))}: {e['msg']}" for e in errors[:_MAX_REASONS])
+    message = "; ".join(reason.removeprefix(": ") for reason in reasons)
+    # If one member of a union fails validation, pydantic also reports the wrong type for each of the others.
+    if not errors or not all(_is_wrong_type(e["type"]) for e in errors):
+        return Summary(message)
+    return Summary(message, [str(step) for step in errors[0]["loc"][skip:]])
+
+
+def _is_wrong_type(code: str) -> bool:
+    """Reports whether an error code of pydantic means that a value cannot be converted."""
+    if code.startswith("type_error."):  # pydantic 1
+        return code != "type_error.enum"
+    return code.endswith(("_type", "_parsing")) or code == "int_from_float"

@@ -49,6 +49,24 @@ class WarningTest(unittest.TestCase):
 
 @unittest.skipUnless(pydantic, "needs pydantic")
 class ConstraintTest(unittest.TestCase):
+    def test_wrong_type_is_distinguished_from_failed_validation(self):
+        positive = pydantic.conint(gt=0)
+        order = pydantic.create_model("Order", counts=(list[positive], ...))
+        for annotation, value, path in [
+            (order, {"counts": [1, "x"]}, ["counts", "1"]),
+            (list[order], [{"counts": 1}], ["0", "counts"]),
+            (order, {"counts": [0]}, None),
+            (order, {"counts": ["x", 0]}, None),
+            (positive, "x", []),
+            (positive, 0, None),
+            (positive | None, 0, None),
+            (pydantic.constr(min_length=2), "x", None),
+        ]:
+            with self.subTest(annotation, value=value):
+                with self.assertRaises(ArgumentError) as caught:
+                    convert(annotation, value, strict=True)
+                self.assertEqual(caught.exception.details.get("undecodable"), path)
+
     def test_strict_rejects(self):
         for percent in Annotated[int, pydantic.Field(le=90)], pydantic.conint(le=90):
             self.assertEqual(convert(list[percent], [90], strict=True), [90])
