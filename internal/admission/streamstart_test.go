@@ -1,0 +1,77 @@
+package admission_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// startStreams starts n streams at once, and returns those that have begun.
+func startStreams(ctx context.Context, c *admission.Controller, estimate *admission.ItemEstimate, n int) chan *admission.StreamStart {
+	started := make(chan *admission.StreamStart, n)
+	for range n {
+		go func() {
+			if s, e := c.StartStream(ctx, estimate); e == nil {
+				started <- s
+			}
+		}()
+	}
+	return started
+}
+
+func wantStarted(t *testing.T, when string, started chan *admission.StreamStart, want int) {
+	t.Helper()
+	synctest.Wait()
+	if got := len(started); got != want {
+		t.Fatalf("%s: %d streams are starting, want %d", when, got, want)
+	}
+}
+
+func TestStreamsStartAsTheirFirstItemsArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 80 << 20
+		started := startStreams(t.Context(), c, new(admission.ItemEstimate), 100)
+		wantStarted(t, "before any item", started, 10)
+		produce := func(size int64) {
+			s := <-started
+			s.Learn(size)
+			s.Release()
+		}
+		produce(1 << 20)
+		wantStarted(t, "after a large item", started, 10)
+		produce(100)
+		wantStarted(t, "after a small item", started, 98)
+	})
+}
+
+func TestIdleStreamsDoNotHoldUpOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 0
+		var estimate admission.ItemEstimate
+		started := startStreams(t.Context(), c, &estimate, 1000)
+		wantStarted(t, "without headroom", started, 1)
+
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		if _, e := c.StartStream(canceled, &estimate); e == nil || e.Executed != rpcerr.ExecutedNo {
+			t.Errorf("a canceled stream got %v, want an error that says that it has not run", e)
+		}
+		testkit.Pass(500 * time.Millisecond)
+		wantStarted(t, "after no item has come", started, 1000)
+		wantStarted(t, "in the next burst", startStreams(t.Context(), c, &estimate, 1000), 1000)
+	})
+}
+
+func TestStreamsStartAtOnceWithoutAHardLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		started := startStreams(t.Context(), newController(1000, 1<<20), new(admission.ItemEstimate), 1000)
+		wantStarted(t, "at once", started, 1000)
+	})
+}
