@@ -21,11 +21,10 @@ type Gauge interface {
 	Headroom(demand int64) memlimit.Headroom
 }
 
-// A hardLimit is what a controller knows about the process's memory limit. Its fields are read-only.
+// A hardLimit is what a controller knows about the process's memory limit. It is read-only.
 type hardLimit struct {
 	Gauge
 	config.Budgets
-	starts *startQueue
 }
 
 const (
@@ -43,9 +42,7 @@ const (
 )
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node is configured.
-func (c *Controller) SetHardLimit(g Gauge, b config.Budgets) {
-	c.hard = &hardLimit{g, b, newStartQueue()}
-}
+func (c *Controller) SetHardLimit(g Gauge, b config.Budgets) { c.hard = &hardLimit{g, b} }
 
 // Demand returns a generous guess at the memory of the running requests.
 func (c *Controller) Demand() int64 { return c.demandOf(c.Usage()) }

@@ -2,123 +2,180 @@ package admission
 
 import (
 	"cmp"
+	"container/list"
 	"context"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// This file paces the start of streams in a process with a hard memory limit. A function allocates its first item before
-// [Controller.HoldItem] can reject it. If a lock or the garbage collector stalls the streams between those two steps,
-// hundreds of items pile up. So each stream reserves its first item before its function runs.
-
 const (
 	// assumedItemSize is the estimate for a function that has not produced an item yet.
 	assumedItemSize = 1 << 20
 
-	// The streams that are starting may reserve 1/startDivisor of the headroom.
+	// The starting streams of a function may reserve 1/startDivisor of the headroom.
 	startDivisor = 8
 
 	// startInterval is how long reservations hold up other streams. A subscription may not have an item for hours.
 	startInterval = 100 * time.Millisecond
 )
 
-// An ItemEstimate predicts the size of the first item of a function's streams. The zero value is ready to use.
-type ItemEstimate struct{ size atomic.Int64 }
-
-func (e *ItemEstimate) get() int64 { return cmp.Or(e.size.Load(), assumedItemSize) }
-
-func (e *ItemEstimate) set(size int64) { e.size.Store(max(size, 1)) }
-
-// A startQueue holds the streams that wait for a reservation.
-type startQueue struct {
-	head     chan struct{} // a semaphore that the first waiting stream holds; it guards reserved and expires
-	released chan struct{} // wakes the first waiting stream when a reservation ends
-
-	reserved *atomic.Int64 // the bytes reserved in the current interval
-	expires  time.Time     // the end of that interval
+// A StreamPacer paces the start of one function's streams in a process with a hard memory limit. The zero value is ready
+// to use.
+//
+// A function allocates its first item before [Controller.HoldItem] can reject it. If a lock or the garbage collector
+// stalls the streams between those two steps, hundreds of items pile up. So each stream reserves its first item before its
+// function runs. Waiting gains nothing for a function whose items come late or never, so its reservations shrink until no
+// stream waits.
+type StreamPacer struct {
+	mu       sync.Mutex
+	itemSize int64        // the size of the latest first item, or 0
+	halvings int          // how often itemSize is halved to give a reservation
+	round    *pacerRound  // nil before the first stream
+	waiting  list.List    // the *StreamStarts that wait for a reservation, oldest first
+	waking   *StreamStart // has its reservation, but has not been scheduled yet
 }
 
-func newStartQueue() *startQueue {
-	return &startQueue{head: make(chan struct{}, 1), released: make(chan struct{}, 1)}
-}
-
-func (q *startQueue) beginInterval() {
-	q.reserved = new(atomic.Int64)
-	q.expires = time.Now().Add(startInterval)
+// A pacerRound counts the streams that have started within one startInterval.
+type pacerRound struct {
+	began             time.Time
+	reserved          int64
+	started, produced int
+	timer             *time.Timer // ends the round; nil unless streams are waiting
 }
 
 // A StreamStart is the reservation for the first item of a stream.
 type StreamStart struct {
-	estimate *ItemEstimate
-	queue    *startQueue
-	reserved *atomic.Int64 // the counter of its interval; nil if the item was expected to be small
-	size     int64
+	controller *Controller
+	pacer      *StreamPacer
+	granted    chan struct{}
+
+	// The pacer's mutex guards these fields.
+	queued *list.Element
+	round  *pacerRound // nil until the reservation is granted
+	size   int64
 }
 
 // StartStream waits until the process has the memory for the first item of another stream. It returns nil without a hard
 // limit. Otherwise the caller must release the result once, after HoldItem has seen the item or the function has returned.
-func (c *Controller) StartStream(ctx context.Context, estimate *ItemEstimate) (*StreamStart, *rpcerr.Error) {
+func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamStart, *rpcerr.Error) {
 	if c.hard == nil {
 		return nil, nil
 	}
-	q := c.hard.starts
-	s := &StreamStart{estimate: estimate, queue: q}
-	if estimate.get() < minLargeItem {
+	s := &StreamStart{controller: c, pacer: p}
+	p.mu.Lock()
+	if p.waiting.Len() == 0 && (p.round == nil || time.Since(p.round.began) >= startInterval) {
+		p.nextRound()
+	}
+	if p.reservation() < minLargeItem {
+		s.join(p.round, 0)
+		p.mu.Unlock()
 		return s, nil
 	}
+	s.granted = make(chan struct{})
+	s.queued = p.waiting.PushBack(s)
+	p.grant()
+	p.mu.Unlock()
 	select {
-	case q.head <- struct{}{}:
-		defer func() { <-q.head }()
+	case <-s.granted:
+		c.beforeAllocating(resultFactor * s.size)
+		s.wakeNext()
+		return s, nil
 	case <-ctx.Done():
+		s.Release(0)
+		s.wakeNext()
 		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
-	if time.Now().After(q.expires) {
-		q.beginInterval()
-	}
-	for !c.tryStart(s) {
-		select {
-		case <-q.released:
-		case <-time.After(time.Until(q.expires)):
-			// The streams may be idle. Until an item corrects the estimate, each interval starts twice as many.
-			estimate.set(estimate.get() / 2)
-			q.beginInterval()
-		case <-ctx.Done():
-			return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
-		}
-	}
-	return s, nil
 }
 
-// tryStart makes the reservation for the stream at the head of the queue, if it fits. One stream always fits.
-func (c *Controller) tryStart(s *StreamStart) bool {
-	size := s.estimate.get()
-	if size < minLargeItem {
-		return true
+// wakeNext lets the next stream start, if it was the turn of s. Streams wake each other one by one, so that they start no
+// faster than a busy process can run them. Otherwise a stream that waits for a processor would count as idle.
+func (s *StreamStart) wakeNext() {
+	p := s.pacer
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waking == s {
+		p.waking = nil
+		p.grant()
 	}
-	c.beforeAllocating(resultFactor * size)
-	limit := c.headroom().Critical / startDivisor
-	if others := s.queue.reserved.Load(); others > 0 && others+size > limit {
-		return false
-	}
-	s.size = size
-	s.reserved = s.queue.reserved
-	s.reserved.Add(size)
-	return true
 }
 
-// Learn records the size of the stream's first item, as the estimate for the function's next streams.
-func (s *StreamStart) Learn(size int64) { s.estimate.set(size) }
+// Release ends the reservation. itemSize is the size of the stream's first item, or 0 if it had none.
+func (s *StreamStart) Release(itemSize int64) {
+	p := s.pacer
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if s.round == nil {
+		p.waiting.Remove(s.queued)
+	} else {
+		s.round.reserved -= s.size
+	}
+	if itemSize > 0 {
+		p.itemSize = itemSize
+		s.round.produced++
+	}
+	p.grant()
+}
 
-// Release ends the reservation.
-func (s *StreamStart) Release() {
-	if s.reserved == nil {
+// grant wakes the oldest waiting stream if it fits. One stream always fits, and so do small items. The caller holds mu.
+func (p *StreamPacer) grant() {
+	round := p.round
+	if p.waiting.Len() == 0 && round.timer != nil {
+		round.timer.Stop()
+		round.timer = nil
+	}
+	if p.waiting.Len() == 0 || p.waking != nil {
 		return
 	}
-	s.reserved.Add(-s.size)
-	select {
-	case s.queue.released <- struct{}{}:
-	default:
+	s, _ := p.waiting.Front().Value.(*StreamStart)
+	size := p.reservation()
+	limit := s.controller.headroom().Critical / startDivisor
+	if size >= minLargeItem && round.reserved > 0 && round.reserved+size > limit {
+		p.scheduleNextRound()
+		return
 	}
+	p.waiting.Remove(s.queued)
+	p.waking = s
+	s.join(round, size)
+	close(s.granted)
+}
+
+// reservation returns how much the next stream must reserve. The caller holds mu.
+func (p *StreamPacer) reservation() int64 { return cmp.Or(p.itemSize, assumedItemSize) >> p.halvings }
+
+// join reserves size bytes in a round. The caller holds the pacer's mutex.
+func (s *StreamStart) join(round *pacerRound, size int64) {
+	s.round = round
+	s.size = size
+	round.reserved += size
+	round.started++
+}
+
+// scheduleNextRound makes the waiting streams try again when the round ends. The caller holds mu.
+func (p *StreamPacer) scheduleNextRound() {
+	round := p.round
+	if round.timer != nil {
+		return
+	}
+	elapsed := max(time.Since(round.began), 0)
+	round.timer = time.AfterFunc(startInterval-elapsed, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.round == round {
+			p.nextRound()
+			p.grant()
+		}
+	})
+}
+
+// nextRound lets the reservations expire, and adjusts the next ones to how many items came in time. The caller holds mu.
+func (p *StreamPacer) nextRound() {
+	switch {
+	case p.round != nil && 2*p.round.produced > p.round.started:
+		p.halvings = 0
+	case p.waiting.Len() > 0:
+		p.halvings++
+	}
+	p.round = &pacerRound{began: time.Now()}
 }

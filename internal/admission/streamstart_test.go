@@ -12,11 +12,11 @@ import (
 )
 
 // startStreams starts n streams at once, and returns those that have begun.
-func startStreams(ctx context.Context, c *admission.Controller, estimate *admission.ItemEstimate, n int) chan *admission.StreamStart {
+func startStreams(ctx context.Context, c *admission.Controller, pacer *admission.StreamPacer, n int) chan *admission.StreamStart {
 	started := make(chan *admission.StreamStart, n)
 	for range n {
 		go func() {
-			if s, e := c.StartStream(ctx, estimate); e == nil {
+			if s, e := c.StartStream(ctx, pacer); e == nil {
 				started <- s
 			}
 		}()
@@ -36,12 +36,11 @@ func TestStreamsStartAsTheirFirstItemsArrive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLimitedController()
 		gauge.critical = 80 << 20
-		started := startStreams(t.Context(), c, new(admission.ItemEstimate), 100)
+		started := startStreams(t.Context(), c, new(admission.StreamPacer), 100)
 		wantStarted(t, "before any item", started, 10)
 		produce := func(size int64) {
 			s := <-started
-			s.Learn(size)
-			s.Release()
+			s.Release(size)
 		}
 		produce(1 << 20)
 		wantStarted(t, "after a large item", started, 10)
@@ -54,24 +53,42 @@ func TestIdleStreamsDoNotHoldUpOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLimitedController()
 		gauge.critical = 0
-		var estimate admission.ItemEstimate
-		started := startStreams(t.Context(), c, &estimate, 1000)
+		var pacer admission.StreamPacer
+		started := startStreams(t.Context(), c, &pacer, 1000)
 		wantStarted(t, "without headroom", started, 1)
+		wantStarted(t, "for another function", startStreams(t.Context(), c, new(admission.StreamPacer), 1), 1)
 
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, e := c.StartStream(canceled, &estimate); e == nil || e.Executed != rpcerr.ExecutedNo {
+		if _, e := c.StartStream(canceled, &pacer); e == nil || e.Executed != rpcerr.ExecutedNo {
 			t.Errorf("a canceled stream got %v, want an error that says that it has not run", e)
 		}
 		testkit.Pass(500 * time.Millisecond)
 		wantStarted(t, "after no item has come", started, 1000)
-		wantStarted(t, "in the next burst", startStreams(t.Context(), c, &estimate, 1000), 1000)
+		wantStarted(t, "in the next burst", startStreams(t.Context(), c, &pacer, 1000), 1000)
 	})
 }
 
 func TestStreamsStartAtOnceWithoutAHardLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		started := startStreams(t.Context(), newController(1000, 1<<20), new(admission.ItemEstimate), 1000)
+		started := startStreams(t.Context(), newController(1000, 1<<20), new(admission.StreamPacer), 1000)
 		wantStarted(t, "at once", started, 1000)
+	})
+}
+
+func TestOnlyPromptItemsKeepStreamsPaced(t *testing.T) {
+	const interval = 100 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 80 << 20
+		started := startStreams(t.Context(), c, new(admission.StreamPacer), 1000)
+		(<-started).Release(1 << 20)
+		testkit.Pass(interval)
+		wantStarted(t, "after a round with few items", started, 10+20)
+		for range 100 {
+			(<-started).Release(1 << 20)
+		}
+		testkit.Pass(interval)
+		wantStarted(t, "after a round with many items", started, 20+10)
 	})
 }
