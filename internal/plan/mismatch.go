@@ -21,10 +21,13 @@ func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
 		return e
 	}
 	suppliedValue := func(ref wire.Ref) bool { return strings.HasPrefix(pointer+"/", ref.Pointer+"/") }
+	// Only the items of an input stream are decoded while the function runs. Any other such error is that of a nested call.
+	isOwn := e.Executed == rpcerr.ExecutedNo || e.Details["item"] != nil
 	for i := range commands {
 		cmd := &commands[i]
+		// For an element of a fan-out, Executed also covers the other elements, so isOwn does not apply.
 		isElement := cmd.FansOut() && strings.HasPrefix(e.Command, cmd.Name+"[")
-		if (cmd.Name == e.Command || isElement) && slices.ContainsFunc(cmd.Refs, suppliedValue) {
+		if (isElement || (cmd.Name == e.Command && isOwn)) && slices.ContainsFunc(cmd.Refs, suppliedValue) {
 			return e.AboutResult()
 		}
 	}
@@ -43,8 +46,6 @@ func undecodableValue(e *rpcerr.Error) (pointer string, ok bool) {
 	}
 	if item, ok := e.Details["item"]; ok {
 		tokens = append(tokens, fmt.Sprint(item))
-	} else if e.Executed != rpcerr.ExecutedNo {
-		return "", false // only the items of an input stream are decoded while the function runs
 	}
 	for _, key := range path {
 		tokens = append(tokens, fmt.Sprint(key))

@@ -115,6 +115,8 @@ func TestStatusOfGraphs(t *testing.T) {
 			{"not a key", 500, func(r *mpreg.Request) { r.Add("text", 1).Key(r.Add("echo", true)) }},
 			{"wrong result", 500, func(r *mpreg.Request) { r.Add("text", r.Add("text", 1)) }},
 			{"wrong element", 500, func(r *mpreg.Request) { r.Add("text", r.Add("texts", 1).Each()) }},
+			{"wrong element beside others", 500, func(r *mpreg.Request) { r.Add("text", r.Add("echo", []any{1, 2, "x"}).Each()) }},
+			{"wrong literal beside elements", 400, func(r *mpreg.Request) { r.Add("relay", 1, r.Add("echo", []int{1, 2, 3}).Each()) }},
 			{"wrong input", 500, func(r *mpreg.Request) { r.Add("upload", r.Add("echo", []int{1})) }},
 			{"wrong input item", 500, func(r *mpreg.Request) { r.Add("upload", []any{"x", r.Add("echo", 1)}) }},
 			{"wrong literal item", 400, func(r *mpreg.Request) { r.Add("upload", []any{1, r.Add("echo", "x")}) }},
