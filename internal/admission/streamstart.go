@@ -19,6 +19,10 @@ const (
 
 	// startInterval is how long reservations hold up other streams. A subscription may not have an item for hours.
 	startInterval = 100 * time.Millisecond
+
+	// minPacedTimeout is the shortest timeout with which a stream waits on the basis of assumedItemSize. That wait can take
+	// five intervals, and a mere assumption must not make a call miss its deadline.
+	minPacedTimeout = 10 * startInterval
 )
 
 // A StreamPacer paces the start of one function's streams in a process with a hard memory limit. The zero value is ready
@@ -26,8 +30,10 @@ const (
 //
 // A function allocates its first item before [Controller.HoldItem] can reject it. If a lock or the garbage collector
 // stalls the streams between those two steps, hundreds of items pile up. So each stream reserves its first item before its
-// function runs. Waiting gains nothing for a function whose items come late or never, so its reservations shrink until no
-// stream waits.
+// function runs.
+//
+// Pacing must spread out a burst without limiting steady throughput. So reservations shrink until no stream waits, unless
+// the node already holds many items that have not been read.
 type StreamPacer struct {
 	mu       sync.Mutex
 	itemSize int64        // the size of the latest first item, or 0
@@ -42,6 +48,7 @@ type pacerRound struct {
 	began             time.Time
 	reserved          int64
 	started, produced int
+	congested         bool        // a large first item came while the node was congested
 	timer             *time.Timer // ends the round; nil unless streams are waiting
 }
 
@@ -66,9 +73,9 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 	s := &StreamStart{controller: c, pacer: p}
 	p.mu.Lock()
 	if p.waiting.Len() == 0 && (p.round == nil || time.Since(p.round.began) >= startInterval) {
-		p.nextRound()
+		p.nextRound(c.startBudget())
 	}
-	if p.reservation() < minLargeItem {
+	if p.reservation() < minLargeItem || (p.itemSize == 0 && hasShortTimeout(ctx)) {
 		s.join(p.round, 0)
 		p.mu.Unlock()
 		return s, nil
@@ -87,6 +94,23 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 		s.wakeNext()
 		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
+}
+
+func hasShortTimeout(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && time.Until(deadline) <= minPacedTimeout
+}
+
+// startBudget returns how much the starting streams of one function may reserve. Like results, they keep a part of the
+// budget if the application itself has filled the memory.
+func (c *Controller) startBudget() int64 {
+	return max(c.headroom().Critical/startDivisor, c.hard.MaxInFlightBytes/nodeResultDivisor)
+}
+
+// isCongested reports whether calls hold over twice as much as starting streams may reserve. The buffered items of HTTP
+// responses are in c.bytes.
+func (c *Controller) isCongested() bool {
+	return c.results.inTransit.Load()+c.bytes.Load() > 2*c.startBudget()
 }
 
 // wakeNext lets the next stream start, if it was the turn of s. Streams wake each other one by one, so that they start no
@@ -115,6 +139,10 @@ func (s *StreamStart) Release(itemSize int64) {
 		p.itemSize = itemSize
 		s.round.produced++
 	}
+	if itemSize >= minLargeItem && s.controller.isCongested() {
+		p.round.congested = true
+		p.halvings = 0
+	}
 	p.grant()
 }
 
@@ -130,9 +158,8 @@ func (p *StreamPacer) grant() {
 	}
 	s, _ := p.waiting.Front().Value.(*StreamStart)
 	size := p.reservation()
-	limit := s.controller.headroom().Critical / startDivisor
-	if size >= minLargeItem && round.reserved > 0 && round.reserved+size > limit {
-		p.scheduleNextRound()
+	if size >= minLargeItem && round.reserved > 0 && round.reserved+size > s.controller.startBudget() {
+		p.scheduleNextRound(s.controller)
 		return
 	}
 	p.waiting.Remove(s.queued)
@@ -153,7 +180,7 @@ func (s *StreamStart) join(round *pacerRound, size int64) {
 }
 
 // scheduleNextRound makes the waiting streams try again when the round ends. The caller holds mu.
-func (p *StreamPacer) scheduleNextRound() {
+func (p *StreamPacer) scheduleNextRound(c *Controller) {
 	round := p.round
 	if round.timer != nil {
 		return
@@ -163,19 +190,25 @@ func (p *StreamPacer) scheduleNextRound() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		if p.round == round {
-			p.nextRound()
+			p.nextRound(c.startBudget())
 			p.grant()
 		}
 	})
 }
 
-// nextRound lets the reservations expire, and adjusts the next ones to how many items came in time. The caller holds mu.
-func (p *StreamPacer) nextRound() {
+// nextRound lets the reservations expire, and adjusts the size of the next ones. The caller holds mu.
+func (p *StreamPacer) nextRound(budget int64) {
+	last := p.round
+	p.round = &pacerRound{began: time.Now()}
+	if last == nil || last.congested {
+		return
+	}
+	wasPrompt := 2*last.produced > last.started
+	wouldHaveFit := int64(last.started)*p.itemSize <= budget
 	switch {
-	case p.round != nil && 2*p.round.produced > p.round.started:
-		p.halvings = 0
 	case p.waiting.Len() > 0:
 		p.halvings++
+	case wasPrompt && wouldHaveFit:
+		p.halvings = 0
 	}
-	p.round = &pacerRound{began: time.Now()}
 }

@@ -2,6 +2,8 @@ package admission_test
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,19 +78,76 @@ func TestStreamsStartAtOnceWithoutAHardLimit(t *testing.T) {
 	})
 }
 
-func TestOnlyPromptItemsKeepStreamsPaced(t *testing.T) {
-	const interval = 100 * time.Millisecond
+const pacerInterval = 100 * time.Millisecond
+
+func TestUnreadItemsKeepStreamsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLimitedController()
 		gauge.critical = 80 << 20
 		started := startStreams(t.Context(), c, new(admission.StreamPacer), 1000)
 		(<-started).Release(1 << 20)
-		testkit.Pass(interval)
-		wantStarted(t, "after a round with few items", started, 10+20)
-		for range 100 {
-			(<-started).Release(1 << 20)
+		testkit.Pass(pacerInterval)
+		wantStarted(t, "after an item that was read", started, 10+20)
+
+		if err := c.HoldItem(30 << 20); err != nil {
+			t.Fatal(err)
 		}
-		testkit.Pass(interval)
-		wantStarted(t, "after a round with many items", started, 20+10)
+		(<-started).Release(1 << 20)
+		testkit.Pass(pacerInterval)
+		wantStarted(t, "after a late item beside unread ones", started, 29+10)
+	})
+}
+
+func TestPacingResumesAfterABurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 80 << 20
+		var pacer admission.StreamPacer
+		startStreams(t.Context(), c, &pacer, 1000)
+		testkit.Pass(time.Second)
+		(<-startStreams(t.Context(), c, &pacer, 1)).Release(1 << 20)
+		testkit.Pass(pacerInterval)
+		wantStarted(t, "after a prompt item", startStreams(t.Context(), c, &pacer, 1000), 10)
+	})
+}
+
+func TestPacingKeepsUpWithSteadyLoad(t *testing.T) {
+	for _, itemSize := range []int64{64 << 10, 1 << 20, 8 << 20} {
+		synctest.Test(t, func(t *testing.T) {
+			c, gauge := newLimitedController()
+			gauge.critical = 0
+			var pacer admission.StreamPacer
+			var streams sync.WaitGroup
+			var waiting atomic.Int64
+			for range 600 {
+				streams.Go(func() {
+					waiting.Add(1)
+					s := <-startStreams(t.Context(), c, &pacer, 1)
+					waiting.Add(-1)
+					testkit.Pass(20 * time.Millisecond)
+					s.Release(itemSize)
+				})
+				testkit.Pass(5 * time.Millisecond)
+			}
+			synctest.Wait()
+			if got := waiting.Load(); got > 0 {
+				t.Errorf("with items of %d bytes, %d streams are waiting, want none", itemSize, got)
+			}
+			streams.Wait()
+		})
+	}
+}
+
+func TestShortTimeoutsWaitOnlyForKnownItemSizes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 80 << 20
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		var pacer admission.StreamPacer
+		started := startStreams(ctx, c, &pacer, 100)
+		wantStarted(t, "before any item", started, 100)
+		(<-started).Release(1 << 20)
+		wantStarted(t, "after a large item", startStreams(ctx, c, &pacer, 100), 10)
 	})
 }
