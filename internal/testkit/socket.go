@@ -12,6 +12,8 @@ import (
 type Socket struct {
 	T testing.TB
 	*websocket.Conn
+
+	unread []string // messages that Next returns before it reads more
 }
 
 // Dial opens a websocket that is closed when the test ends.
@@ -21,7 +23,7 @@ func Dial(t testing.TB, url string, dialer websocket.Dialer) *Socket {
 	Must(t, err)
 	_ = response.Body.Close()
 	t.Cleanup(func() { _ = ws.Close() })
-	return &Socket{t, ws}
+	return &Socket{T: t, Conn: ws}
 }
 
 // Request returns the message of a request with the id 7 and these commands.
@@ -62,6 +64,11 @@ func ReadAnswer(t testing.TB, text string) Answer {
 // Next returns the next message as it came.
 func (s *Socket) Next() string {
 	s.T.Helper()
+	if len(s.unread) > 0 {
+		message := s.unread[0]
+		s.unread = s.unread[1:]
+		return message
+	}
 	Must(s.T, s.SetReadDeadline(time.Now().Add(Patience)))
 	_, data, err := s.ReadMessage()
 	Must(s.T, err)

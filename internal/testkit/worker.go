@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/gorilla/websocket"
@@ -39,10 +40,22 @@ func RegisterWorker(t testing.TB, url, offers string) Worker {
 	return w
 }
 
-// Register sends a HELLO with a comma-separated list of offers, which the node must accept.
+// Register sends a HELLO with a comma-separated list of offers, which the node must accept. Calls that were waiting for
+// the functions can arrive before the response. They are kept for [Worker.NextCall].
 func (w Worker) Register(offers string) {
 	w.T.Helper()
-	w.Exchange(`{"what":"HELLO","offers":[`+offers+`]}`, `{"role":"server-response","u":"h","r":"ADDED","error":null}`)
+	w.Notify(`{"what":"HELLO","offers":[` + offers + `]}`)
+	var calls []string
+	got := w.Next()
+	for strings.HasPrefix(got, `{"role":"internal-rpc",`) {
+		calls = append(calls, got)
+		got = w.Next()
+	}
+	w.unread = calls
+	const want = `{"role":"server-response","u":"h","r":"ADDED","error":null}`
+	if got != want {
+		w.T.Fatalf("HELLO with %s: got %s, want %s", offers, got, want)
+	}
 }
 
 // Exchange sends a notice and fails the test unless the response is want.
