@@ -20,6 +20,10 @@ const (
 	// startInterval is how long reservations hold up other streams. A subscription may not have an item for hours.
 	startInterval = 100 * time.Millisecond
 
+	// Steady load is at most one stream per steadyGap on average, and steadyGroup streams at once if their items fit.
+	steadyGap   = time.Millisecond
+	steadyGroup = 10
+
 	// minPacedTimeout is the shortest timeout with which a stream waits on the basis of assumedItemSize. That wait can take
 	// five intervals, and a mere assumption must not make a call miss its deadline.
 	minPacedTimeout = 10 * startInterval
@@ -32,12 +36,14 @@ const (
 // stalls the streams between those two steps, hundreds of items pile up. So each stream reserves its first item before its
 // function runs.
 //
-// Pacing must spread out a burst without limiting steady throughput. So reservations shrink until no stream waits, unless
-// the node already holds many items that have not been read.
+// Pacing must spread out a burst without limiting steady throughput. So streams that are already spread out skip the
+// queue, which would start them in batches. For the others, reservations shrink until no stream waits. Neither applies
+// while the node holds many items that have not been read.
 type StreamPacer struct {
 	mu       sync.Mutex
 	itemSize int64        // the size of the latest first item, or 0
 	halvings int          // how often itemSize is halved to give a reservation
+	due      time.Time    // when the next stream would arrive if the recent ones had been steadyGap apart
 	round    *pacerRound  // nil before the first stream
 	waiting  list.List    // the *StreamStarts that wait for a reservation, oldest first
 	waking   *StreamStart // has its reservation, but has not been scheduled yet
@@ -50,6 +56,11 @@ type pacerRound struct {
 	started, produced int
 	congested         bool        // a large first item came while the node was congested
 	timer             *time.Timer // ends the round; nil unless streams are waiting
+}
+
+// fits reports whether the round has room for a reservation. One stream always fits, and so do small items.
+func (r *pacerRound) fits(size, budget int64) bool {
+	return size < minLargeItem || r.reserved == 0 || r.reserved+size <= budget
 }
 
 // A StreamStart is the reservation for the first item of a stream.
@@ -75,9 +86,12 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 	if p.waiting.Len() == 0 && (p.round == nil || time.Since(p.round.began) >= startInterval) {
 		p.nextRound(c.startBudget())
 	}
-	if p.reservation() < minLargeItem || (p.itemSize == 0 && hasShortTimeout(ctx)) {
-		s.join(p.round, 0)
+	if size, ok := p.skipQueue(ctx, c); ok {
+		s.join(p.round, size)
 		p.mu.Unlock()
+		if size > 0 {
+			c.beforeAllocating(resultFactor * size)
+		}
 		return s, nil
 	}
 	s.granted = make(chan struct{})
@@ -94,6 +108,34 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 		s.wakeNext()
 		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
+}
+
+// skipQueue reports whether a new stream may start at once, and how much it then reserves. The caller holds mu.
+func (p *StreamPacer) skipQueue(ctx context.Context, c *Controller) (size int64, ok bool) {
+	size = p.reservation()
+	if size < minLargeItem || (p.itemSize == 0 && hasShortTimeout(ctx)) {
+		return 0, true
+	}
+	ahead := p.recordArrival()
+	group := min(max(c.headroom().Critical/size, 1), steadyGroup)
+	if ahead >= group || c.isCongested() {
+		return 0, false
+	}
+	if !p.round.fits(size, c.startBudget()) {
+		// Reservations beyond the budget would starve the streams that wait.
+		return 0, true
+	}
+	return size, true
+}
+
+// recordArrival counts a new stream, and returns by how many streams the earlier arrivals are ahead of a steady load. The
+// caller holds mu.
+func (p *StreamPacer) recordArrival() int64 {
+	now := time.Now()
+	// The cap makes the pacer forget a burst of any size after one idle interval.
+	lead := min(max(p.due.Sub(now), 0), startInterval)
+	p.due = now.Add(lead + steadyGap)
+	return int64(lead / steadyGap)
 }
 
 func hasShortTimeout(ctx context.Context) bool {
@@ -146,7 +188,7 @@ func (s *StreamStart) Release(itemSize int64) {
 	p.grant()
 }
 
-// grant wakes the oldest waiting stream if it fits. One stream always fits, and so do small items. The caller holds mu.
+// grant wakes the oldest waiting stream if it fits. The caller holds mu.
 func (p *StreamPacer) grant() {
 	round := p.round
 	if p.waiting.Len() == 0 && round.timer != nil {
@@ -158,7 +200,7 @@ func (p *StreamPacer) grant() {
 	}
 	s, _ := p.waiting.Front().Value.(*StreamStart)
 	size := p.reservation()
-	if size >= minLargeItem && round.reserved > 0 && round.reserved+size > s.controller.startBudget() {
+	if !round.fits(size, s.controller.startBudget()) {
 		p.scheduleNextRound(s.controller)
 		return
 	}

@@ -138,6 +138,24 @@ func TestPacingKeepsUpWithSteadyLoad(t *testing.T) {
 	}
 }
 
+func TestSpreadOutStreamsWaitOnlyBesideUnreadItems(t *testing.T) {
+	for _, group := range []int{1, 4, 10} {
+		synctest.Test(t, func(t *testing.T) {
+			c, gauge := newLimitedController()
+			gauge.critical = 80 << 20
+			var pacer admission.StreamPacer
+			for range 50 / group {
+				wantStarted(t, "under steady load", startStreams(t.Context(), c, &pacer, group), group)
+				testkit.Pass(time.Duration(group) * time.Millisecond)
+			}
+			if err := c.HoldItem(30 << 20); err != nil {
+				t.Fatal(err)
+			}
+			wantStarted(t, "beside unread items", startStreams(t.Context(), c, &pacer, group), 0)
+		})
+	}
+}
+
 func TestShortTimeoutsWaitOnlyForKnownItemSizes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLimitedController()
