@@ -30,6 +30,7 @@ type resultBudget struct {
 	unread     atomic.Int64 // unread bytes, without a cap; may be read without mu
 	encoding   atomic.Int64 // see BeginEncoding
 	inTransit  atomic.Int64 // see HoldItem and Download
+	unsent     atomic.Int64 // see AddItemBytes
 	charged    int64        // the number of accounts that have reserved bytes
 	waiting    list.List    // the *accounts that have waiting calls, in round-robin order
 	recheckDue bool         // see scheduleRecheck

@@ -24,9 +24,9 @@ const (
 	steadyGap   = time.Millisecond
 	steadyGroup = 10
 
-	// minPacedTimeout is the shortest timeout with which a stream waits on the basis of assumedItemSize. That wait can take
-	// five intervals, and a mere assumption must not make a call miss its deadline.
-	minPacedTimeout = 10 * startInterval
+	// While its function produces no first items, a stream waits for at most 1/waitDivisor of its timeout. The reservations
+	// are then a mere guess, which should not make a call miss its deadline.
+	waitDivisor = 20
 )
 
 // A StreamPacer paces the start of one function's streams in a process with a hard memory limit. The zero value is ready
@@ -42,6 +42,7 @@ const (
 type StreamPacer struct {
 	mu       sync.Mutex
 	itemSize int64        // the size of the latest first item, or 0
+	items    int64        // the number of first items so far
 	halvings int          // how often itemSize is halved to give a reservation
 	due      time.Time    // when the next stream would arrive if the recent ones had been steadyGap apart
 	round    *pacerRound  // nil before the first stream
@@ -86,7 +87,7 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 	if p.waiting.Len() == 0 && (p.round == nil || time.Since(p.round.began) >= startInterval) {
 		p.nextRound(c.startBudget())
 	}
-	if size, ok := p.skipQueue(ctx, c); ok {
+	if size, ok := p.skipQueue(c); ok {
 		s.join(p.round, size)
 		p.mu.Unlock()
 		if size > 0 {
@@ -97,6 +98,10 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 	s.granted = make(chan struct{})
 	s.queued = p.waiting.PushBack(s)
 	p.grant()
+	if deadline, ok := ctx.Deadline(); ok {
+		timer := s.limitWait(time.Until(deadline) / waitDivisor)
+		defer timer.Stop()
+	}
 	p.mu.Unlock()
 	select {
 	case <-s.granted:
@@ -111,9 +116,9 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 }
 
 // skipQueue reports whether a new stream may start at once, and how much it then reserves. The caller holds mu.
-func (p *StreamPacer) skipQueue(ctx context.Context, c *Controller) (size int64, ok bool) {
+func (p *StreamPacer) skipQueue(c *Controller) (size int64, ok bool) {
 	size = p.reservation()
-	if size < minLargeItem || (p.itemSize == 0 && hasShortTimeout(ctx)) {
+	if size < minLargeItem {
 		return 0, true
 	}
 	ahead := p.recordArrival()
@@ -138,9 +143,20 @@ func (p *StreamPacer) recordArrival() int64 {
 	return int64(lead / steadyGap)
 }
 
-func hasShortTimeout(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ok && time.Until(deadline) <= minPacedTimeout
+// limitWait starts s without a reservation after d, unless another stream has produced a first item by then. The caller
+// holds the pacer's mutex.
+func (s *StreamStart) limitWait(d time.Duration) *time.Timer {
+	p := s.pacer
+	items := p.items
+	return time.AfterFunc(d, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if s.round == nil && p.items == items {
+			p.waiting.Remove(s.queued)
+			s.join(p.round, 0)
+			close(s.granted)
+		}
+	})
 }
 
 // startBudget returns how much the starting streams of one function may reserve. Like results, they keep a part of the
@@ -149,10 +165,18 @@ func (c *Controller) startBudget() int64 {
 	return max(c.headroom().Critical/startDivisor, c.hard.MaxInFlightBytes/nodeResultDivisor)
 }
 
-// isCongested reports whether calls hold over twice as much as starting streams may reserve. The buffered items of HTTP
-// responses are in c.bytes.
+// isCongested reports whether unread items take over twice as much as starting streams may reserve. Arguments do not
+// count, because fewer streams would not free them.
 func (c *Controller) isCongested() bool {
-	return c.results.inTransit.Load()+c.bytes.Load() > 2*c.startBudget()
+	return c.results.inTransit.Load()+c.results.unsent.Load() > 2*c.startBudget()
+}
+
+// AddItemBytes is like AddBytes, for the items that a transport has buffered for a reader.
+func (c *Controller) AddItemBytes(quota *Quota, size int64) {
+	c.AddBytes(quota, size)
+	if c.hard != nil {
+		c.results.unsent.Add(size)
+	}
 }
 
 // wakeNext lets the next stream start, if it was the turn of s. Streams wake each other one by one, so that they start no
@@ -179,6 +203,7 @@ func (s *StreamStart) Release(itemSize int64) {
 	}
 	if itemSize > 0 {
 		p.itemSize = itemSize
+		p.items++
 		s.round.produced++
 	}
 	if itemSize >= minLargeItem && s.controller.isCongested() {

@@ -156,16 +156,35 @@ func TestSpreadOutStreamsWaitOnlyBesideUnreadItems(t *testing.T) {
 	}
 }
 
-func TestShortTimeoutsWaitOnlyForKnownItemSizes(t *testing.T) {
+func TestBufferedItemsHoldUpStreamsButArgumentsDoNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLimitedController()
-		gauge.critical = 80 << 20
-		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		defer cancel()
+		gauge.critical = 0
 		var pacer admission.StreamPacer
-		started := startStreams(ctx, c, &pacer, 100)
-		wantStarted(t, "before any item", started, 100)
-		(<-started).Release(1 << 20)
-		wantStarted(t, "after a large item", startStreams(ctx, c, &pacer, 100), 10)
+		c.AddBytes(nil, 30<<20)
+		for range 50 {
+			wantStarted(t, "beside arguments", startStreams(t.Context(), c, &pacer, 1), 1)
+			testkit.Pass(time.Millisecond)
+		}
+		c.AddItemBytes(nil, 30<<20)
+		wantStarted(t, "beside buffered items", startStreams(t.Context(), c, &pacer, 1), 0)
 	})
+}
+
+func TestStreamsWaitBrieflyUnlessItemsArrive(t *testing.T) {
+	for _, timeout := range []time.Duration{120 * time.Millisecond, time.Second, 1100 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			c, gauge := newLimitedController()
+			gauge.critical = 80 << 20
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			idle := startStreams(ctx, c, new(admission.StreamPacer), 100)
+			busy := startStreams(ctx, c, new(admission.StreamPacer), 100)
+			synctest.Wait()
+			(<-busy).Release(1 << 20)
+			testkit.Pass(timeout / 20)
+			wantStarted(t, "without items", idle, 100)
+			wantStarted(t, "after a large item", busy, 10)
+		})
+	}
 }
