@@ -208,6 +208,9 @@ func memberOf(t testing.TB, s *mpreg.Server, h *wire.Hello, functions ...string)
 	t.Helper()
 	p := dialFrames(t, s.URL(), websocket.Dialer{})
 	p.join(h, functions...)
+	// A new node delays not_found until it has compared its view with a peer's. Without a digest it would wait for as long as
+	// it tolerates a silent link, and might then drop this one.
+	p.send(gossips(t, &wire.Gossip{Digest: new(wire.Digest)}))
 	testkit.Eventually(t, h.Node+" is a member", func() bool { return incarnationOf(s, h.Node) == h.Incarnation })
 	return p
 }
