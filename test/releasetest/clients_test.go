@@ -75,7 +75,11 @@ func TestClientLibraries(t *testing.T) {
 			stopped := make(chan error, 1)
 			context.AfterFunc(restarting, func() { stopped <- stop() })
 
-			got := run(t, "env", append(l.script(t, old, library, "cluster"), a.URL(), b.URL())...)
+			args := l.script(t, old, library, "cluster")
+			if l.name == "javascript" && library.early {
+				awaitDisconnect(t, args[len(args)-1])
+			}
+			got := run(t, "env", append(args, a.URL(), b.URL())...)
 			if l.name == "javascript" { // it has a single number type
 				got = strings.Replace(got, "keywords 225\n", "keywords 225.0\n", 1)
 			}
@@ -85,6 +89,27 @@ func TestClientLibraries(t *testing.T) {
 			testkit.Must(t, <-stopped)
 		})
 	})
+}
+
+// awaitDisconnect edits a copy of secondRelease's JavaScript test script, so that the calls after the restart wait
+// until the node has closed the connection. They must then still fail over to the other node.
+//
+// That release's library cannot fail over any earlier, even with nodes of its own release. If a draining node rejects
+// a call, the library closes the socket and sends the retry on that same socket, where it is lost.
+func awaitDisconnect(t *testing.T, script string) {
+	t.Helper()
+	const (
+		listen = `const disconnected = new Promise((resolve) => {
+  cluster.connection.onMessage = (message) => message.role === "ended" && resolve();
+});`
+		restart = `show("restart", await cluster.call("restart"));`
+	)
+	before, after, found := strings.Cut(readFile(t, script), restart)
+	if !found {
+		t.Fatalf("%s does not contain %s", script, restart)
+	}
+	edited := strings.Join([]string{before, listen, restart, "await disconnected;", after}, "\n")
+	testkit.Must(t, os.WriteFile(script, []byte(edited), 0o600))
 }
 
 // scriptServer returns a node with the functions that the client test script calls.
