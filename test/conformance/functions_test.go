@@ -227,13 +227,16 @@ func (s service) trickle(ctx context.Context, key string) (stream, error) {
 	}, nil
 }
 
-// flood yields items of itemBytes until yield returns false, and then releases its probe.
+// flood yields items until yield returns false, and then releases its probe.
 func (s service) flood(ctx context.Context, key string) (stream, error) {
 	p := s.enter(ctx, key)
 	return func(yield func(any, error) bool) {
 		defer p.release()
-		for item := strings.Repeat("x", itemBytes); yield(item, nil); {
+		for item := strings.Repeat("x", p.floodItemBytes); yield(item, nil); {
 			p.yielded.Add(1)
+			if p.resumeFlood != nil {
+				<-p.resumeFlood
+			}
 		}
 	}, nil
 }

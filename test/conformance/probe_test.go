@@ -21,6 +21,10 @@ type probe struct {
 
 	consumed   atomic.Int64 // items of input streams
 	inputEnded chan error   // like started; nil is a clean end
+
+	// Settings for the Go version of "flood".
+	floodItemBytes int
+	resumeFlood    <-chan struct{} // if not nil, the second item waits until this is closed
 }
 
 // A run is one execution of a function.
@@ -45,6 +49,7 @@ type probes struct {
 func (ps *probes) add(ctx context.Context) *probe {
 	p := &probe{key: "probe-" + strconv.FormatInt(ps.lastKey.Add(1), 10), started: make(chan run, 64)}
 	p.inputEnded = make(chan error, cap(p.started))
+	p.floodItemBytes = itemBytes
 	p.released, p.release = context.WithCancel(ctx)
 	ps.byKey.Store(p.key, p)
 	return p

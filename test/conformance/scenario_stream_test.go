@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 	"sync"
@@ -80,15 +81,24 @@ func streamError(c *cell) {
 }
 
 func streamBackpressure(c *cell) {
-	maxAhead := int64(4 << 20 / itemBytes) // windows, pipes and socket buffers together hold far less
-	if c.path.caller.name == stubsCaller && c.executor == remote {
-		// A stub reads ahead into its own buffers, which can make the windows of both hops grow to 2 MiB.
-		maxAhead += 512 << 10 / itemBytes
-	}
 	p, reader := c.newProbe(), c.newProbe()
+	reading, beginReading := context.WithCancel(c.Context())
+	defer beginReading()
+	if c.caller.name == stubsCaller {
+		// A stub reads up to two batches of 128 KiB ahead of its caller. If that consumes a quarter of the window,
+		// in items or in bytes, the stub counts as a reader that keeps up, and windows may grow to their limit.
+		// With larger items and only one of them in the first batch, the windows keep their initial size.
+		p.floodItemBytes = 16 << 10
+		p.resumeFlood = reading.Done()
+	}
+	maxAhead := int64(4 << 20 / p.floodItemBytes) // initial windows, pipes and socket buffers together hold far less
 	r := call("flood", p.key)
-	r.onItem = func(json.RawMessage) { <-reader.released.Done() }
+	r.onItem = func(json.RawMessage) {
+		beginReading()
+		<-reader.released.Done()
+	}
 	c.startRunning(r, p)
+	testkit.Eventually(c, "the first item arrives", func() bool { return reading.Err() != nil })
 
 	// The function has stalled if it makes no progress during a whole other call.
 	var ahead int64
