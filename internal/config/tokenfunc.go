@@ -137,7 +137,12 @@ func (f *tokenFunc) finish(call *tokenCall, token string, err error, log *slog.L
 // fail ends call with err. It logs only the first of consecutive failures.
 func (f *tokenFunc) fail(call *tokenCall, err error, log *slog.Logger) {
 	f.mu.Lock()
-	isNews := !f.failing && !f.stopped
+	if call.ctx.Err() != nil {
+		// The call already has an outcome, or was stopped. A timeout that is reported late must not undo a newer success.
+		f.mu.Unlock()
+		return
+	}
+	isNews := !f.failing
 	f.failing = true
 	f.mu.Unlock()
 	if isNews {
