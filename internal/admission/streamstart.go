@@ -42,7 +42,7 @@ const (
 type StreamPacer struct {
 	mu       sync.Mutex
 	itemSize int64        // the size of the latest first item, or 0
-	items    int64        // the number of first items so far
+	lastItem time.Time    // when the latest first item came
 	halvings int          // how often itemSize is halved to give a reservation
 	due      time.Time    // when the next stream would arrive if the recent ones had been steadyGap apart
 	round    *pacerRound  // nil before the first stream
@@ -98,21 +98,14 @@ func (c *Controller) StartStream(ctx context.Context, p *StreamPacer) (*StreamSt
 	s.granted = make(chan struct{})
 	s.queued = p.waiting.PushBack(s)
 	p.grant()
-	if deadline, ok := ctx.Deadline(); ok {
-		timer := s.limitWait(time.Until(deadline) / waitDivisor)
-		defer timer.Stop()
-	}
 	p.mu.Unlock()
-	select {
-	case <-s.granted:
-		c.beforeAllocating(resultFactor * s.size)
-		s.wakeNext()
-		return s, nil
-	case <-ctx.Done():
+	defer s.wakeNext()
+	if !s.wait(ctx) {
 		s.Release(0)
-		s.wakeNext()
 		return nil, rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
 	}
+	c.beforeAllocating(resultFactor * s.size)
+	return s, nil
 }
 
 // skipQueue reports whether a new stream may start at once, and how much it then reserves. The caller holds mu.
@@ -143,20 +136,43 @@ func (p *StreamPacer) recordArrival() int64 {
 	return int64(lead / steadyGap)
 }
 
-// limitWait starts s without a reservation after d, unless another stream has produced a first item by then. The caller
-// holds the pacer's mutex.
-func (s *StreamStart) limitWait(d time.Duration) *time.Timer {
-	p := s.pacer
-	items := p.items
-	return time.AfterFunc(d, func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		if s.round == nil && p.items == items {
-			p.waiting.Remove(s.queued)
-			s.join(p.round, 0)
-			close(s.granted)
+// wait blocks until s may start. It returns false if ctx ends first.
+func (s *StreamStart) wait(ctx context.Context) bool {
+	var maxIdle time.Duration
+	var idle <-chan time.Time
+	if deadline, ok := ctx.Deadline(); ok {
+		maxIdle = time.Until(deadline) / waitDivisor
+		idle = time.After(maxIdle)
+	}
+	for {
+		select {
+		case <-s.granted:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-idle:
+			if left := s.startIfIdle(maxIdle); left > 0 {
+				idle = time.After(left)
+			}
 		}
-	})
+	}
+}
+
+// startIfIdle starts s without a reservation if its function has produced no first item for maxIdle. Otherwise it returns
+// how much of that time is left.
+func (s *StreamStart) startIfIdle(maxIdle time.Duration) time.Duration {
+	p := s.pacer
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if idle := time.Since(p.lastItem); idle < maxIdle {
+		return maxIdle - idle
+	}
+	if s.round == nil {
+		p.waiting.Remove(s.queued)
+		s.join(p.round, 0)
+		close(s.granted)
+	}
+	return 0
 }
 
 // startBudget returns how much the starting streams of one function may reserve. Like results, they keep a part of the
@@ -203,7 +219,7 @@ func (s *StreamStart) Release(itemSize int64) {
 	}
 	if itemSize > 0 {
 		p.itemSize = itemSize
-		p.items++
+		p.lastItem = time.Now()
 		s.round.produced++
 	}
 	if itemSize >= minLargeItem && s.controller.isCongested() {

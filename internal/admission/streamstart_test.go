@@ -180,11 +180,29 @@ func TestStreamsWaitBrieflyUnlessItemsArrive(t *testing.T) {
 			defer cancel()
 			idle := startStreams(ctx, c, new(admission.StreamPacer), 100)
 			busy := startStreams(ctx, c, new(admission.StreamPacer), 100)
-			synctest.Wait()
+			maxIdle := timeout / 20
+			testkit.Pass(maxIdle / 2)
 			(<-busy).Release(1 << 20)
-			testkit.Pass(timeout / 20)
+			testkit.Pass(maxIdle / 2)
 			wantStarted(t, "without items", idle, 100)
 			wantStarted(t, "after a large item", busy, 10)
+			testkit.Pass(maxIdle / 2)
+			wantStarted(t, "after the items have stopped", busy, 99)
 		})
 	}
+}
+
+func TestStreamsStayPacedWhileItemsArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLimitedController()
+		gauge.critical = 80 << 20
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		started := startStreams(ctx, c, new(admission.StreamPacer), 100)
+		for range 10 {
+			testkit.Pass(9 * time.Millisecond)
+			(<-started).Release(1 << 20)
+			wantStarted(t, "after a large item", started, 10)
+		}
+	})
 }
