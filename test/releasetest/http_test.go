@@ -157,6 +157,13 @@ var recentShapeRequests = []shapeRequest{
 	{415, request{"POST /call/add", "[1,2]", "Content-Encoding: br"}},
 }
 
+// seventhShapeRequests are the shapeRequests that first appeared in seventhRelease.
+var seventhShapeRequests = []shapeRequest{
+	{200, request{"POST /call/mpreg.peers?header=mpreg.call.catalogs:", "", ""}},
+	{200, request{"POST /call/mpreg.activity?header=mpreg.call.idle:omit", `{"detail":true}`, ""}},
+	{200, request{"POST /page/problems", gzipped(`{"catalogs":[[{"name":"add"}]],"nodes":[{"catalog":0}]}`), ""}},
+}
+
 var shapeRequests = []shapeRequest{
 	{200, request{"GET /", "", ""}},
 	{200, request{"GET /page/mpreg.mjs", "", ""}},
@@ -218,6 +225,9 @@ func TestHTTP(t *testing.T) {
 		}
 		if old.modern {
 			exact = slices.Concat(exact, modernExactRequests)
+		}
+		if old.includes(t, seventhRelease) {
+			shaped = slices.Concat(shaped, seventhShapeRequests)
 		}
 		for _, r := range exact {
 			if got, want := compare(r, http.StatusOK); got.body != want.body {
