@@ -178,3 +178,39 @@ func TestVerbatimDecimalIsAFloatForOtherReceivers(t *testing.T) {
 		t.Errorf("an SDK gets %x, want %x", got, want)
 	}
 }
+
+// stubBinary takes the place of the binary protobuf codec, which this package cannot import.
+type stubBinary struct{ codec.CBOR }
+
+func (stubBinary) Name() string { return cborext.BinaryName }
+
+// TestProtobufMessageKeepsAValueOutOfJSON checks the choice for a value that needs JSON for a decimal. JSON would drop
+// the unknown fields of a message in it.
+func TestProtobufMessageKeepsAValueOutOfJSON(t *testing.T) {
+	cborext.SetBinaryCodec(stubBinary{})
+	t.Cleanup(func() { cborext.SetBinaryCodec(nil) })
+	value := beside("message")
+	plain, err := codec.CBOR{}.Append(nil, value)
+	testkit.Must(t, err)
+	const other = "\x67message" // the encoding of the field beside the decimal
+	tagged := bytes.Replace(plain, []byte(other), append(cborext.Message.AppendTag(nil), other...), 1)
+	for _, test := range []struct {
+		name    string
+		encoded []byte
+		want    string
+	}{
+		{"without a message", plain, "json"},
+		{"with a message", tagged, cborext.BinaryName},
+	} {
+		encoded := codec.Raw(stubBinary{}, test.encoded)
+		for _, use := range []outgoing.Use{outgoing.Final, outgoing.Literal} {
+			v, err := outgoing.Finish(value, encoded, nil, use)
+			if err != nil || v.Codec().Name() != test.want {
+				t.Errorf("Finish %s, use %d: got %s and error %v, want %s", test.name, use, v.Codec().Name(), err, test.want)
+			}
+		}
+		if _, got := outgoing.InJSON(value, encoded); got != (test.want == "json") {
+			t.Errorf("InJSON %s: got ok = %t, want %t", test.name, got, !got)
+		}
+	}
+}
