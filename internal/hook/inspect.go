@@ -10,3 +10,8 @@ type Inspector interface {
 
 // Inspect returns the Inspector of server, an *mpreg.Server. Package mpreg sets it for the health checks of mpreggrpc.
 var Inspect func(server any) Inspector
+
+// AdmissionOf returns the *admission.Controller of server, an *mpreg.Server. Package mpreg sets it for tests, which cannot
+// give a node a hard memory limit through the public API. The result's type cannot be named here, because package
+// admission depends on this one.
+var AdmissionOf func(server any) any
