@@ -1,0 +1,110 @@
+package compare
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/pelletier/go-toml/v2"
+)
+
+// An Entry describes differences that are known, and have one cause.
+type Entry struct {
+	Parts    []string           // the parts of the suite that find the differences
+	Releases []string           // the releases that differ from the working tree, by their first seven digits
+	Input    map[string]Pattern // by dimension; a dimension that is not named may have any value
+	Was, Now Pattern
+	Reason   string
+
+	File string `toml:"-"` // the name of the list
+}
+
+// A Pattern is a regular expression that must match a whole text.
+type Pattern struct{ expr *regexp.Regexp }
+
+// UnmarshalText compiles a pattern.
+func (p *Pattern) UnmarshalText(text []byte) (err error) {
+	p.expr, err = regexp.Compile("^(?:" + string(text) + ")$")
+	return err
+}
+
+func (e *Entry) String() string { return fmt.Sprintf("%s: %q", e.File, e.Reason) }
+
+func (e *Entry) matches(d Difference) bool {
+	for dimension, pattern := range e.Input {
+		if !pattern.expr.MatchString(d.Input.Get(dimension)) {
+			return false
+		}
+	}
+	return e.Was.expr.MatchString(d.Was) && e.Now.expr.MatchString(d.Now)
+}
+
+func (e *Entry) validate(parts, releases []string) error {
+	switch {
+	case e.Reason == "":
+		return errors.New("it has no reason")
+	case !isSelection(e.Parts, parts):
+		return fmt.Errorf("its parts are %q, want some of %q", e.Parts, parts)
+	case !isSelection(e.Releases, releases):
+		return fmt.Errorf("its releases are %q, want some of %q", e.Releases, releases)
+	case len(e.Input) == 0 || e.Was.expr == nil || e.Now.expr == nil:
+		return errors.New("it needs all of input, was and now, or it would also hide other differences")
+	}
+	return nil
+}
+
+// isSelection reports whether some has at least one element, and only elements of all.
+func isSelection(some, all []string) bool {
+	isUnknown := func(name string) bool { return !slices.Contains(all, name) }
+	return len(some) > 0 && !slices.ContainsFunc(some, isUnknown)
+}
+
+// A List holds known differences. A difference belongs to the first entry that matches it.
+type List []*Entry
+
+// ReadList reads a TOML file. Its entries may name only the given parts and releases, because no other would be checked.
+func ReadList(file string, parts, releases []string) (List, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var content struct{ Difference List }
+	err = toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&content)
+	if located, ok := errors.AsType[*toml.DecodeError](err); ok {
+		return nil, fmt.Errorf("%s:\n%s", file, located.String())
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	for i, e := range content.Difference {
+		if err := e.validate(parts, releases); err != nil {
+			return nil, fmt.Errorf("%s: entry %d: %w", file, i+1, err)
+		}
+		e.File = filepath.Base(file)
+	}
+	return content.Difference, nil
+}
+
+// For returns the entries for one part of the suite and one release.
+func (l List) For(part, release string) List {
+	return slices.DeleteFunc(slices.Clone(l), func(e *Entry) bool {
+		return !slices.Contains(e.Parts, part) || !slices.Contains(e.Releases, release)
+	})
+}
+
+// Match sorts differences by the entry that they belong to, and returns the others as unknown.
+func (l List) Match(differences []Difference) (known map[*Entry][]Difference, unknown []Difference) {
+	known = make(map[*Entry][]Difference)
+	for _, d := range differences {
+		if i := slices.IndexFunc(l, func(e *Entry) bool { return e.matches(d) }); i >= 0 {
+			known[l[i]] = append(known[l[i]], d)
+		} else {
+			unknown = append(unknown, d)
+		}
+	}
+	return known, unknown
+}

@@ -1,0 +1,91 @@
+package compare_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg/test/compare"
+)
+
+const entry = `
+[[difference]]
+reason = "It lost a digit."
+parts = ["values"]
+releases = ["1111111"]
+input.route = 'literal|put'
+input.mixed = ''
+was = '12\.5'
+now = 'intact .*'
+`
+
+func readList(t *testing.T, text string) (compare.List, error) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "list.toml")
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return compare.ReadList(file, []string{"values", "models"}, []string{"1111111", "2222222"})
+}
+
+func TestEntryMatchesOnlyItsDifferences(t *testing.T) {
+	list, err := readList(t, entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		part, release string
+		input         compare.Input
+		was, now      string
+		known         bool
+	}{
+		{"values", "1111111", "value=a route=literal", "12.5", "intact 12.50", true},
+		{"values", "1111111", "route=put", "12.5", "intact 12.50", true},
+		{"models", "1111111", "route=put", "12.5", "intact 12.50", false},
+		{"values", "2222222", "route=put", "12.5", "intact 12.50", false},
+		{"values", "1111111", "route=put-beside", "12.5", "intact 12.50", false},
+		{"values", "1111111", "route=literals", "12.5", "intact 12.50", false},
+		{"values", "1111111", "value=put", "12.5", "intact 12.50", false},
+		{"values", "1111111", "route=put mixed=old-caller", "12.5", "intact 12.50", false},
+		{"values", "1111111", "route=put", "112.5", "intact 12.50", false},
+		{"values", "1111111", "route=put", "12.5", "error", false},
+	} {
+		d := compare.Difference{Input: test.input, Was: test.was, Now: test.now}
+		known, unknown := list.For(test.part, test.release).Match([]compare.Difference{d})
+		if (len(known[list[0]]) == 1) != test.known || (len(unknown) == 1) == test.known {
+			t.Errorf("%s of %s: %v\ngot %d known and %d unknown, want known: %v", test.part, test.release, d, len(known), len(unknown), test.known)
+		}
+	}
+}
+
+// An entry that an earlier one covers gets no difference, so the suite reports it as unused.
+func TestDifferenceBelongsToFirstEntry(t *testing.T) {
+	list, err := readList(t, entry+entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	known, _ := list.Match([]compare.Difference{{Input: "route=put", Was: "12.5", Now: "intact 12.50"}})
+	if len(known[list[0]]) != 1 || len(known[list[1]]) != 0 {
+		t.Errorf("the entries got %d and %d differences, want 1 and 0", len(known[list[0]]), len(known[list[1]]))
+	}
+}
+
+func TestInvalidEntries(t *testing.T) {
+	for _, test := range []struct{ old, replacement, want string }{
+		{`"It lost a digit."`, `""`, "entry 1: it has no reason"},
+		{`["values"]`, `["values", "value"]`, "its parts are"},
+		{`["values"]`, `[]`, "its parts are"},
+		{`["1111111"]`, `["3333333"]`, "its releases are"},
+		{`was = '12\.5'`, ``, "it needs all of input, was and now"},
+		{`now = 'intact .*'`, ``, "it needs all of input, was and now"},
+		{"input.route = 'literal|put'\ninput.mixed = ''", ``, "it needs all of input, was and now"},
+		{`'literal|put'`, `'(literal'`, "missing closing )"},
+		{`input.mixed`, `inptu.mixed`, "inptu"},
+	} {
+		_, err := readList(t, strings.Replace(entry, test.old, test.replacement, 1))
+		if err == nil || !strings.Contains(err.Error(), test.want) {
+			t.Errorf("with %q for %q: got %v, want an error with %q", test.replacement, test.old, err, test.want)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// tolerancePercent is how far apart two figures may be and still count as equal. Even in fake time, the schedule of
+// goroutines moves the end of a call by a few round trips. Zero equals only zero, so any new failure or wait counts.
+const tolerancePercent = 5
+
+// Varying is like [Exact] for outcomes that vary from run to run. Each version needs at least one run.
+//
+// An input differs only if the versions never had the same outcome, and, if the outcomes are counts or durations, if
+// their ranges do not overlap. So further runs can remove a difference, but never add one.
+func Varying(released, current []Outcomes) (differences []Difference) {
+	for in := range inputsOf(slices.Concat(released, current)...) {
+		was := observe(released, in)
+		now := observe(current, in)
+		if !was.overlaps(now) {
+			differences = append(differences, Difference{in, was.String(), now.String()})
+		}
+	}
+	return sorted(differences)
+}
+
+// observations are the outcomes of one input in the runs of one version.
+type observations []string
+
+func observe(runs []Outcomes, in Input) observations {
+	seen := make(observations, len(runs))
+	for i, run := range runs {
+		seen[i] = run.of(in)
+	}
+	return seen
+}
+
+func (o observations) overlaps(other observations) bool {
+	low, high, isRange := o.bounds()
+	otherLow, otherHigh, otherIsRange := other.bounds()
+	if isRange && otherIsRange {
+		return 100*max(low, otherLow) <= (100+tolerancePercent)*min(high, otherHigh)
+	}
+	return slices.ContainsFunc(o, func(outcome string) bool { return slices.Contains(other, outcome) })
+}
+
+// bounds returns the least and the greatest of the outcomes that are integers, and whether there is any. A run that has
+// crashed has no figures.
+func (o observations) bounds() (low, high int, ok bool) {
+	var numbers []int
+	for _, outcome := range o {
+		if n, err := strconv.Atoi(outcome); err == nil {
+			numbers = append(numbers, n)
+		}
+	}
+	if len(numbers) == 0 {
+		return 0, 0, false
+	}
+	return slices.Min(numbers), slices.Max(numbers), true
+}
+
+func (o observations) String() string {
+	low, high, isRange := o.bounds()
+	switch {
+	case !isRange:
+		return strings.Join(slices.Compact(slices.Sorted(slices.Values(o))), " or ")
+	case low == high:
+		return strconv.Itoa(low)
+	}
+	return fmt.Sprintf("%d to %d", low, high)
+}
