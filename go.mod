@@ -6,6 +6,9 @@ go 1.26.0
 ignore (
 	./test/chaos
 	./test/clienttest
+	./test/compare
+	./test/compare/values
+	./test/compare/workloads
 	./test/hosttest
 	./test/loadtest
 	./test/memorytest

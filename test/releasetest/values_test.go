@@ -1,18 +1,21 @@
 package releasetest_test
 
 import (
+	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/test/compare"
 )
 
-// TestValues checks that each value which a recent release carries also arrives between it and today's version.
+// TestValues checks that each specimen which fifthRelease carries also arrives between it and today's version.
+// [TestCompare] checks more for later releases.
 func TestValues(t *testing.T) {
-	eachReleaseSince(t, fifthRelease, func(t *testing.T, old, today *version) {
-		wantExchange(t, buildValues(t, old.tree), buildValues(t, today.tree))
+	eachCommit(t, []string{fifthRelease}, func(t *testing.T, old, today *version) {
+		wantExchange(t, buildProgram(t, old.tree, "values"), buildProgram(t, today.tree, "values"))
 	})
 }
 
@@ -22,39 +25,50 @@ func TestValuesAcrossGoVersions(t *testing.T) {
 	if other == "" {
 		t.Skip("this test needs a second toolchain, such as MPREG_TEST_OTHER_GO=go1.27.3")
 	}
-	first := buildValues(t, testkit.Root())
+	first := buildProgram(t, testkit.Root(), "values")
 	t.Setenv("GOTOOLCHAIN", other)
-	wantExchange(t, first, buildValues(t, testkit.Root()))
+	wantExchange(t, first, buildProgram(t, testkit.Root(), "values"))
 }
 
-// buildValues compiles testdata/values against a tree, and returns the program's path.
-func buildValues(t *testing.T, tree string) string {
-	t.Helper()
-	module := t.TempDir()
-	program := filepath.Join(module, "values")
-	testkit.Must(t, writeModule(module, "testdata/values", tree))
-	testkit.Must(t, os.CopyFS(filepath.Join(module, "specimen"), os.DirFS(testkit.Root("internal", "testkit", "specimen"))))
-	testkit.Must(t, compile(module, program, "."))
-	return program
-}
-
-// wantExchange checks that what the program reference carries by itself also arrives at other, and from it.
+// wantExchange checks that the arguments which the build reference carries by itself also arrive at other, and from it.
 func wantExchange(t *testing.T, reference, other string) {
 	t.Helper()
-	arrived := func(sender, receiver string) []string {
-		file := filepath.Join(t.TempDir(), "encoded")
-		testkit.Must(t, os.WriteFile(file, []byte(run(t, sender, "encode")), 0o600))
-		return strings.Fields(run(t, receiver, "decode", file))
+	send := func(caller, provider string) compare.Outcomes {
+		node := listening(start(t, "", provider, "node"), "node")
+		defer node.kill()
+		return outcomesOf(t, []string{caller, "arguments", node.url})
 	}
-	want := arrived(reference, reference)
-	if len(want) < 1000 {
-		t.Fatalf("the reference carries only %d values, want at least 1000", len(want))
+	carried := send(reference, reference)
+	if len(carried) < 10_000 {
+		t.Fatalf("the reference has only %d outcomes, want at least 10,000", len(carried))
 	}
-	if lost := missing(arrived(reference, other), want); len(lost) > 0 {
-		t.Errorf("these values from the reference do not arrive: %s", lost)
+	if lost := lostValues(carried, send(reference, other)); len(lost) > 0 {
+		t.Errorf("values from the reference do not arrive. %s", sample(lost, 20))
 	}
-	if lost := missing(arrived(other, reference), want); len(lost) > 0 {
-		t.Errorf("these values do not arrive at the reference: %s", lost)
+	if lost := lostValues(carried, send(other, reference)); len(lost) > 0 {
+		t.Errorf("values do not arrive at the reference. %s", sample(lost, 20))
 	}
-	t.Logf("compared %d values", len(want))
+}
+
+// lostValues returns the values that reach a typed receiver intact in the first run, but not in the second. Half of a pair
+// counts only if the other half was intact too.
+func lostValues(first, second compare.Outcomes) []compare.Difference {
+	damaged := make(map[string]bool)
+	for input, outcome := range first {
+		if input.Get("receiver") == "typed" && !strings.HasPrefix(outcome, "intact ") {
+			damaged[callOf(input)] = true
+		}
+	}
+	return slices.DeleteFunc(compare.Exact(first, second), func(d compare.Difference) bool {
+		return d.Input.Get("receiver") != "typed" || d.Was == compare.Absent || damaged[callOf(d.Input)]
+	})
+}
+
+// callOf returns a name that the two halves of a pair share.
+func callOf(input compare.Input) string {
+	halves := []string{input.Get("value"), input.Get("beside")}
+	if input.Get("half") == "B" {
+		slices.Reverse(halves)
+	}
+	return fmt.Sprint(halves, input.Get("route"), input.Get("codec"))
 }

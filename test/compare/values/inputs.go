@@ -1,0 +1,155 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"math/big"
+	"net/netip"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/apipb"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/mpreg/mpreg/internal/testkit/specimen"
+)
+
+const longDecimal = "12345678901234567890.1234567890"
+
+// values are sent alone, and beside each of the neighbors. A name has no spaces.
+var values = map[string]any{
+	"decimal":           specimen.Verbatim("12.55"),
+	"decimal-scaled":    specimen.Verbatim("12.50"),
+	"decimal-whole":     specimen.Verbatim("12.00"),
+	"decimal-long":      specimen.Verbatim(longDecimal),
+	"decimal-tiny":      specimen.Verbatim("0.000000010"),
+	"decimal-exponent":  specimen.Verbatim("1.5E+3"),
+	"decimal-huge":      specimen.Verbatim("1e400"),
+	"decimal-minus-0":   specimen.Verbatim("-0.00"),
+	"decimal-in-any":    map[string]any{"price": specimen.Verbatim("12.50")},
+	"decimal-in-reader": invoice{[]byte("pdf"), "12.50"},
+	"decimal-unread":    writeOnly{"12.50"},
+	"map-ordered":       specimen.Verbatim(`{"z":1,"a":2}`),
+	"map-of-decimals":   specimen.Verbatim(`{"pen":2,"apple":1.50}`),
+	"map-repeated-key":  specimen.Verbatim(`{"a":1,"a":2}`),
+	"map-cents-keys":    map[cents]int{200: 2},
+	"map-nil":           map[string]int(nil),
+	"text-escaped":      specimen.Verbatim(`"\u003cb\u003e"`),
+	"text-unicode":      "é\u2028<\x00😀",
+	"text-invalid":      "a\xffb",
+	"number":            json.Number("7.10"),
+	"number-long":       json.Number(longDecimal),
+	"raw":               json.RawMessage(`{"z":12.50,"a":2}`),
+	"raw-long":          json.RawMessage(`[` + longDecimal + `]`),
+	"big-int":           new(big.Int).Lsh(big.NewInt(-3), 90),
+	"big-float":         big.NewFloat(1.25),
+	"int-min":           int64(math.MinInt64),
+	"uint-max":          uint64(math.MaxUint64),
+	"float-whole":       2.0,
+	"float32":           float32(0.1),
+	"floats":            []float64{0.5, -1, 1e21},
+	"floats32":          []float32{0.1, 2},
+	"slice-nil":         []string(nil),
+	"bytes-empty":       []byte{},
+	"byte-array":        [3]byte{1, 2, 255},
+	"duration":          90 * time.Second,
+	"time-zero":         time.Time{},
+	"time-zoned":        time.Date(2024, 3, 4, 9, 0, 0, 5, time.FixedZone("", 8*3600)),
+	"address":           netip.MustParseAddr("::1"),
+	"quoted-in-reader":  account{5},
+	"inherited-cbor":    derived{base{1}, "note"},
+	"proto":             &apipb.Method{Name: "m", RequestStreaming: true},
+	"proto-value":       structpb.NewNumberValue(1.5),
+}
+
+// neighbors share a struct with a value, and so its codec. Most have another form in JSON than in CBOR.
+var neighbors = map[string]any{
+	"int":          1,
+	"bytes":        []byte("jpeg"),
+	"time":         time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC),
+	"nan":          math.NaN(),
+	"text-in-any":  []any{"x"},
+	"bytes-in-any": []any{[]byte("jpeg")},
+	"invalid-text": "\xff",
+}
+
+// An input is a value or a pair of values.
+type input struct {
+	names     []string // of the value, or of both halves of the pair
+	sent      any
+	declared  any  // has the type that a typed receiver declares
+	generated bool // there are thousands of these, so each takes only some routes
+}
+
+// id identifies the input between processes. An index would not, because the specimens depend on the version of Go.
+func (in input) id() string { return strings.Join(in.names, "+") }
+
+func (in input) isPair() bool { return len(in.names) == 2 }
+
+// subjects returns the words that name the outcome of each half. The halves are compared separately, so that an accepted
+// difference in one cannot hide a regression in the other.
+func (in input) subjects() []string {
+	if !in.isPair() {
+		return []string{"value=" + in.names[0]}
+	}
+	a, b := in.names[0], in.names[1]
+	return []string{"value=" + a + " beside=" + b + " half=A", "value=" + b + " beside=" + a + " half=B"}
+}
+
+func pairInput(p specimen.Pair, generated bool) input {
+	value := p.Value()
+	return input{names: []string{p.A.Name, p.B.Name}, sent: value, declared: value, generated: generated}
+}
+
+// inputs has all inputs by ID.
+var inputs = func() map[string]input {
+	byID := make(map[string]input)
+	for _, in := range slices.Concat(ownInputs(), specimenInputs()) {
+		if _, taken := byID[in.id()]; taken {
+			panic("two inputs have the name " + in.id())
+		}
+		byID[in.id()] = in
+	}
+	return byID
+}()
+
+func ownInputs() (all []input) {
+	for name, value := range values {
+		all = append(all, input{names: []string{name}, sent: value, declared: value})
+		for neighborName, neighbor := range neighbors {
+			pair := specimen.Pair{A: specimen.Half{Name: name, Value: value}, B: specimen.Half{Name: neighborName, Value: neighbor}}
+			all = append(all, pairInput(pair, false))
+		}
+	}
+	return all
+}
+
+func specimenInputs() (all []input) {
+	handwritten, generated := specimen.Pairs(0)
+	for _, p := range handwritten {
+		all = append(all, pairInput(p, false))
+	}
+	for _, p := range generated {
+		all = append(all, pairInput(p, true))
+	}
+	for seed := range uint64(2) {
+		for _, s := range specimen.All(seed) {
+			if !s.Type.Has("To", "Append") { // only Go 1.27 has those methods
+				name := fmt.Sprint(s, "/", seed)
+				all = append(all, input{names: []string{name}, sent: s.Value, declared: s.Want, generated: true})
+			}
+		}
+	}
+	return all
+}
+
+// halves returns the halves of a pair as inputs of their own, for a route that takes the pair apart.
+func (in input) halves() (a, b input) {
+	pair := reflect.ValueOf(in.declared)
+	a = input{names: in.names[:1], declared: pair.Field(0).Interface()}
+	b = input{names: in.names[1:], declared: pair.Field(1).Interface()}
+	return a, b
+}
