@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -53,6 +54,8 @@ func (e *Entry) validate(parts, releases []string) error {
 		return fmt.Errorf("its releases are %q, want some of %q", e.Releases, releases)
 	case len(e.Input) == 0 || e.Was.expr == nil || e.Now.expr == nil:
 		return errors.New("it needs all of input, was and now, or it would also hide other differences")
+	case !isSelection(slices.Collect(maps.Keys(e.Input)), dimensions):
+		return fmt.Errorf("its input has the dimensions %q, want some of %q", slices.Sorted(maps.Keys(e.Input)), dimensions)
 	}
 	return nil
 }
@@ -82,7 +85,7 @@ func ReadList(file string, parts, releases []string) (List, error) {
 	}
 	for i, e := range content.Difference {
 		if err := e.validate(parts, releases); err != nil {
-			return nil, fmt.Errorf("%s: entry %d: %w", file, i+1, err)
+			return nil, fmt.Errorf("%s: entry %d, %q: %w", file, i+1, e.Reason, err)
 		}
 		e.File = filepath.Base(file)
 	}

@@ -17,7 +17,7 @@ releases = ["1111111"]
 input.route = 'literal|put'
 input.mixed = ''
 was = '12\.5'
-now = 'intact .*'
+now = 'intact.*'
 `
 
 func readList(t *testing.T, text string) (compare.List, error) {
@@ -65,22 +65,29 @@ func TestDifferenceBelongsToFirstEntry(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	known, _ := list.Match([]compare.Difference{{Input: "route=put", Was: "12.5", Now: "intact 12.50"}})
-	if len(known[list[0]]) != 1 || len(known[list[1]]) != 0 {
-		t.Errorf("the entries got %d and %d differences, want 1 and 0", len(known[list[0]]), len(known[list[1]]))
+	listed := compare.Difference{Input: "route=put", Was: "12.5", Now: "intact 12.50"}
+	other := compare.Difference{Input: "route=put", Was: "12.5", Now: "error"}
+	known, unknown := list.Match([]compare.Difference{listed, other, listed, other, other})
+	if len(known[list[0]]) != 2 || len(known[list[1]]) != 0 || len(unknown) != 3 {
+		t.Errorf("the entries got %d and %d differences, and %d are unknown; want 2, 0 and 3",
+			len(known[list[0]]), len(known[list[1]]), len(unknown))
+	}
+	if got, want := list[0].String(), `list.toml: "It lost a digit."`; got != want {
+		t.Errorf("the entry is named %s, want %s", got, want)
 	}
 }
 
 func TestInvalidEntries(t *testing.T) {
 	for _, test := range []struct{ old, replacement, want string }{
-		{`"It lost a digit."`, `""`, "entry 1: it has no reason"},
+		{`"It lost a digit."`, `""`, "it has no reason"},
 		{`["values"]`, `["values", "value"]`, "its parts are"},
 		{`["values"]`, `[]`, "its parts are"},
 		{`["1111111"]`, `["3333333"]`, "its releases are"},
 		{`was = '12\.5'`, ``, "it needs all of input, was and now"},
-		{`now = 'intact .*'`, ``, "it needs all of input, was and now"},
+		{`now = 'intact.*'`, ``, "it needs all of input, was and now"},
 		{"input.route = 'literal|put'\ninput.mixed = ''", ``, "it needs all of input, was and now"},
 		{`'literal|put'`, `'(literal'`, "missing closing )"},
+		{`input.mixed`, `input.mixde`, `"It lost a digit.": its input has the dimensions ["mixde" "route"]`},
 		{`input.mixed`, `inptu.mixed`, "inptu"},
 	} {
 		_, err := readList(t, strings.Replace(entry, test.old, test.replacement, 1))

@@ -11,6 +11,21 @@ import (
 // An Input names what a program tried, as words of the form dimension=value. For example, "value=12.50 route=literal".
 type Input string
 
+// dimensions are the names that inputs and entries may use. README.md explains them.
+var dimensions = []string{
+	"value", "beside", "half", "field", "shape", "route", "codec", "path", "receiver", "mixed",
+	"workload", "host", "measure", "subject",
+}
+
+func (in Input) validate() error {
+	for word := range strings.FieldsSeq(string(in)) {
+		if name, _, ok := strings.Cut(word, "="); !ok || !slices.Contains(dimensions, name) {
+			return fmt.Errorf("in the input %q, %q does not begin with a dimension: a name must have no spaces", in, word)
+		}
+	}
+	return nil
+}
+
 // Get returns the value of a dimension, or "" if the input has no such dimension.
 func (in Input) Get(dimension string) string {
 	for word := range strings.FieldsSeq(string(in)) {
@@ -42,6 +57,9 @@ func Parse(output string) (Outcomes, error) {
 		if !ok {
 			return nil, fmt.Errorf("the line %q has no tab between an input and its outcome", line)
 		}
+		if err := Input(input).validate(); err != nil {
+			return nil, err
+		}
 		if _, repeated := outcomes[Input(input)]; repeated {
 			return nil, fmt.Errorf("two inputs have the name %q, so one would hide the other", input)
 		}
@@ -57,7 +75,7 @@ type Difference struct {
 }
 
 func (d Difference) String() string {
-	return fmt.Sprintf("%s\n    was: %s\n    now: %s", d.Input, d.Was, d.Now)
+	return fmt.Sprintf("%s\n    was: %.500s\n    now: %.500s", d.Input, d.Was, d.Now)
 }
 
 // Exact returns the differences between a run of a release and one of the working tree, sorted by input.

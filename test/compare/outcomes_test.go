@@ -18,6 +18,8 @@ func TestParse(t *testing.T) {
 	for output, wantError := range map[string]string{
 		"value=a\t1\nPASS\n":       "no tab",
 		"value=a\t1\nvalue=a\t1\n": "two inputs",
+		"value=two words\t1\n":     "no spaces",
+		"valeu=a\t1\n":             "does not begin with a dimension",
 	} {
 		if _, err := compare.Parse(output); err == nil || !strings.Contains(err.Error(), wantError) {
 			t.Errorf("parsing %q: got %v, want an error with %q", output, err, wantError)
@@ -48,7 +50,7 @@ func TestVarying(t *testing.T) {
 		{"105", "100", "", ""},
 		{"100", "106", "100", "106"},
 		{"106", "100", "106", "100"},
-		{"- 0", "- 4", "0", "4"},
+		{"0", "-", "0", "absent"},
 		{"a", "-", "a", "absent"},
 		{"-", "a", "absent", "a"},
 		{"a a", "b a", "", ""},
@@ -73,6 +75,28 @@ func TestVarying(t *testing.T) {
 	}
 }
 
+func TestVaryingSortsDifferences(t *testing.T) {
+	run := make(compare.Outcomes)
+	for _, d := range numbered(30) {
+		run[d.Input] = "b"
+	}
+	got := compare.Varying([]compare.Outcomes{{}}, []compare.Outcomes{run})
+	for i, want := range numbered(30) {
+		if got[i].Input != want.Input {
+			t.Fatalf("difference %d has the input %q, want %q", i, got[i].Input, want.Input)
+		}
+	}
+}
+
+func TestGet(t *testing.T) {
+	const input compare.Input = "routes=a route=b=c"
+	for dimension, want := range map[string]string{"route": "b=c", "routes": "a", "rout": ""} {
+		if got := input.Get(dimension); got != want {
+			t.Errorf("the dimension %q of %q: got %q, want %q", dimension, input, got, want)
+		}
+	}
+}
+
 func TestExact(t *testing.T) {
 	released := compare.Outcomes{"same": "a", "number": "100", "lost": "a"}
 	current := compare.Outcomes{"same": "a", "number": "101", "added": "b"}
@@ -87,7 +111,7 @@ func TestExact(t *testing.T) {
 }
 
 func TestMixed(t *testing.T) {
-	released := compare.Outcomes{"like-old": "a", "like-new": "a", "neither": "a", "lost": "a"}
+	released := compare.Outcomes{"like-old": "a", "like-new": "a", "neither": "a", "lost": "a", "removed": "a"}
 	current := compare.Outcomes{"like-old": "b", "like-new": "b", "neither": "b", "lost": "a"}
 	mixed := compare.Outcomes{"like-old": "a", "like-new": "b", "neither": "c", "added": "c"}
 	want := []compare.Difference{

@@ -46,8 +46,7 @@ func (o observations) overlaps(other observations) bool {
 	return slices.ContainsFunc(o, func(outcome string) bool { return slices.Contains(other, outcome) })
 }
 
-// bounds returns the least and the greatest of the outcomes that are integers, and whether there is any. A run that has
-// crashed has no figures.
+// bounds returns the least and the greatest of the outcomes that are integers, and whether there is any.
 func (o observations) bounds() (low, high int, ok bool) {
 	var numbers []int
 	for _, outcome := range o {

@@ -21,6 +21,7 @@ import (
 var (
 	compareSelf = flag.Bool("compare.self", false, "compare each release with itself, which must show no difference")
 	printAll    = flag.Bool("compare.all", false, "print every difference, including the listed ones")
+	onlyPairs   = flag.String("compare.pairs", "", `run only the workloads whose "WORKLOAD HOST" contains this text`)
 )
 
 // A comparison is one part of the suite for one release; see test/compare/README.md.
@@ -82,28 +83,25 @@ func checkDifferences(t *testing.T, listed compare.List, differences []compare.D
 	t.Helper()
 	known, unknown := listed.Match(differences)
 	for _, entry := range listed {
-		if found := known[entry]; len(found) > 0 {
+		switch found := known[entry]; {
+		case len(found) > 0:
 			t.Logf("%s: %s", entry, sample(found, 1))
-		} else {
-			t.Errorf("no difference matches this entry any more, so narrow it or delete it:\n%s", entry)
+		case *onlyPairs == "":
+			t.Errorf("this entry matches no difference. Remove this part or release from it, or delete it:\n%s", entry)
 		}
 	}
 	if len(unknown) > 0 {
-		t.Errorf("the outcomes differ from those of the release. Fix that, or if the release was wrong, say why in "+
-			"test/compare/accepted.toml. %s", sample(unknown, 20))
+		t.Errorf("the outcomes differ from those of the release; see \"When it fails\" in test/compare/README.md.\n%s\n"+
+			"The flag -compare.all prints all differences. %s", compare.Extent(unknown), sample(unknown, 20))
 	}
 }
 
-// sample prints up to n differences from all over a list, because adjacent ones usually have the same cause.
+// sample is [compare.Sample], unless the user has asked for all differences.
 func sample(differences []compare.Difference, n int) string {
-	if *printAll || n > len(differences) {
+	if *printAll {
 		n = len(differences)
 	}
-	lines := []string{fmt.Sprintf("Showing %d of %d:", n, len(differences))}
-	for i := range n {
-		lines = append(lines, differences[i*len(differences)/n].String())
-	}
-	return strings.Join(lines, "\n")
+	return compare.Sample(differences, n)
 }
 
 // eitherSide returns the differences of a part whose outcomes never vary. run gets the versions of the calling and of the
@@ -154,13 +152,17 @@ func wantWorkingRoutes(t *testing.T, outcomes compare.Outcomes) {
 }
 
 // runLimit ends a program of the suite that hangs. On an idle machine, the slowest takes a few seconds.
-const runLimit = 10 * time.Minute
+const runLimit = 8 * time.Minute
 
 // runCommand runs a program to its end, and returns what it has printed.
 func runCommand(t *testing.T, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), runLimit)
 	defer cancel()
-	return output(exec.CommandContext(ctx, args[0], args[1:]...))
+	out, err := output(exec.CommandContext(ctx, args[0], args[1:]...))
+	if ctx.Err() != nil {
+		t.Errorf("%q has not ended within %v", args, runLimit)
+	}
+	return out, err
 }
 
 // outcomesOf runs programs one after the other, and returns the outcomes that they have printed.

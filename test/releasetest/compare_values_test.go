@@ -35,7 +35,8 @@ func compareJavaScriptValues(t *testing.T, c comparison) []compare.Difference {
 	return compareSDKValues(t, c, "javascript", testkit.NodeJS(t))
 }
 
-// compareSDKValues sends Go's values to an SDK: as arguments to its worker, and as results to its caller.
+// compareSDKValues sends Go's values to an SDK: as arguments to its worker, and as results to its caller, which also
+// sends them back.
 func compareSDKValues(t *testing.T, c comparison, language string, in testkit.Interpreter) []compare.Difference {
 	return c.eitherSide(t, func(t *testing.T, caller, provider *version) compare.Outcomes {
 		node := listening(start(t, "", buildProgram(t, provider.tree, "values"), "node"), "node")
@@ -51,7 +52,7 @@ func compareSDKValues(t *testing.T, c comparison, language string, in testkit.In
 func compareModels(t *testing.T, c comparison) []compare.Difference {
 	python := testkit.CurrentPython(t, "cbor2", "numpy", "pydantic_core") // only pydantic 2 has that module
 	return c.eitherSide(t, func(t *testing.T, caller, provider *version) compare.Outcomes {
-		node := serveCommand(t, provider, "node", "--log-level=error")
+		node := listening(start(t, "", buildProgram(t, provider.tree, "values"), "node"), "node")
 		defer node.kill()
 		worker := startScript(t, provider.sdkScript(python, "models", "worker", node.url))
 		defer worker.kill()

@@ -6,20 +6,36 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg/test/compare"
 )
 
-// maxRuns is how often each version runs a workload before a difference counts. Schedules, routing and garbage collection
-// vary even in fake time. If the versions behave alike, the chance that all runs of one have lower figures than all runs
-// of the other is 1 in 1.3 million.
-const maxRuns = 12
+// maxConfirmed is the number of pairs with unlisted differences after which the others are not run again. The test has
+// failed by then, and a change that affects every pair would otherwise take many times as long.
+const maxConfirmed = 4
+
+// A workloadComparison compares the pairs of a workload and a host. It is safe for concurrent use.
+type workloadComparison struct {
+	t          *testing.T
+	old, today string // the builds of test/compare/workloads
+	listed     compare.List
+	confirmed  atomic.Int32 // pairs that have an unlisted difference
+}
 
 func compareWorkloads(t *testing.T, c comparison) []compare.Difference {
-	old := buildProgram(t, c.old.tree, "workloads")
-	today := buildProgram(t, c.today.tree, "workloads")
-	pairs := slices.Collect(strings.Lines(run(t, today)))
+	w := &workloadComparison{
+		t:      t,
+		old:    buildProgram(t, c.old.tree, "workloads"),
+		today:  buildProgram(t, c.today.tree, "workloads"),
+		listed: c.listed,
+	}
+	pairs := strings.Split(strings.TrimSpace(run(t, w.today)), "\n")
+	pairs = slices.DeleteFunc(pairs, func(pair string) bool { return !strings.Contains(pair, *onlyPairs) })
+	if len(pairs) == 0 {
+		t.Fatalf("no pair of a workload and a host contains %q", *onlyPairs)
+	}
 	t.Logf("comparing %d pairs of a workload and a host", len(pairs))
 
 	differences := make([][]compare.Difference, len(pairs))
@@ -29,47 +45,41 @@ func compareWorkloads(t *testing.T, c comparison) []compare.Difference {
 		processors <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-processors }()
-			workload, host, _ := strings.Cut(strings.TrimSpace(pair), " ")
-			differences[i] = comparePair(t, c.listed, workloadRun{old, workload, host}, workloadRun{today, workload, host})
+			workload, host, _ := strings.Cut(pair, " ")
+			differences[i] = w.comparePair(workload, host)
 		})
 	}
 	wg.Wait()
+	if w.confirmed.Load() >= maxConfirmed {
+		t.Logf("further pairs may differ too: the search ends after %d", maxConfirmed)
+	}
 	return slices.Concat(differences...)
 }
 
-// comparePair runs the versions in turn, until they no longer have an unlisted difference, or for maxRuns times.
-func comparePair(t *testing.T, listed compare.List, old, today workloadRun) (differences []compare.Difference) {
-	var released, current []compare.Outcomes
-	for range maxRuns {
-		released = append(released, old.outcomes(t))
-		current = append(current, today.outcomes(t))
-		differences = compare.Varying(released, current)
-		if _, unknown := listed.Match(differences); len(unknown) == 0 {
-			break
-		}
+func (w *workloadComparison) comparePair(workload, host string) []compare.Difference {
+	differences, err := compare.Repetition{
+		Released: func() compare.Outcomes { return w.runPair(w.old, workload, host) },
+		Current:  func() compare.Outcomes { return w.runPair(w.today, workload, host) },
+		Listed:   w.listed,
+		Name:     compare.Input("workload=" + workload + " host=" + host),
+		GiveUp:   func() bool { return w.t.Failed() || w.confirmed.Load() >= maxConfirmed },
+	}.Run()
+	if err != nil {
+		w.t.Errorf("%s on %s: %v", workload, host, err)
 	}
-	// A workload that a mistake in the suite has broken would fail alike in both versions, and so compare nothing.
-	failed := released[0][old.input("failed-calls")]
-	if old.host == "plain" && failed != "0" {
-		t.Errorf("the workload %s is not healthy even on a plain host: %q", old.workload, released[0])
+	if _, unknown := w.listed.Match(differences); len(unknown) > 0 {
+		w.confirmed.Add(1)
 	}
 	return differences
 }
 
-// A workloadRun is one pair of a workload and a host, for one build of test/compare/workloads.
-type workloadRun struct{ program, workload, host string }
-
-func (r workloadRun) input(measure string) compare.Input {
-	return compare.Input("workload=" + r.workload + " host=" + r.host + " measure=" + measure)
-}
-
-// outcomes runs the pair once. A crash, as for lack of memory, is an outcome too.
-func (r workloadRun) outcomes(t *testing.T) compare.Outcomes {
-	out, crash := runCommand(t, r.program, r.workload, r.host)
+// runPair returns the outcomes of one run, or nil if the program has failed, as it does for lack of memory.
+func (w *workloadComparison) runPair(program, workload, host string) compare.Outcomes {
+	out, crash := runCommand(w.t, program, workload, host)
 	outcomes, err := compare.Parse(out)
 	if err := cmp.Or(crash, err); err != nil {
-		t.Logf("%s on %s: %.1000v", r.workload, r.host, err)
-		return compare.Outcomes{r.input("crash"): "present"}
+		w.t.Logf("%s on %s has failed: %.1000v", workload, host, err)
+		return nil
 	}
 	return outcomes
 }

@@ -9,6 +9,7 @@ import dataclasses
 import functools
 import json
 import sys
+import threading
 import types
 import urllib.error
 import urllib.request
@@ -17,6 +18,7 @@ import warnings
 import model_inputs
 import numpy as np
 import pydantic
+from values import exit_with_test
 
 import mpreg
 
@@ -42,6 +44,8 @@ class Pair:
 
     def __init__(self, field, shape):
         self.name = f"{field}.{shape}"
+        if " " in self.name:
+            raise ValueError(f"the name {self.name!r} has a space")
         self.input = f"field={field} shape={shape}"
         annotation, self._raw = model_inputs.FIELDS[field]
         # pydantic looks up a forward reference in the module of its class.
@@ -145,7 +149,7 @@ class Caller:
         return self._openapi["paths"][f"/call/{function}"]["post"]
 
     def _schema(self, body):
-        return json.dumps(body["content"]["application/json"]["schema"], sort_keys=True, separators=(",", ":"))
+        return json.dumps(body, sort_keys=True, separators=(",", ":"))
 
     async def try_routes(self, pair):
         for route in self.ROUTES:
@@ -159,6 +163,7 @@ class Caller:
 
 
 async def work(url, pairs_by_shape):
+    threading.Thread(target=exit_with_test, daemon=True).start()
     # One connection could not register so many functions.
     workers = [
         mpreg.Worker(url, functions=[function for pair in pairs for function in (pair.see, pair.see_lax, pair.make)])

@@ -1,7 +1,7 @@
 // Prints what the JavaScript SDK makes of the inputs of test/compare/values. The variable SDK is the path of the SDK.
 //
 //   values.mjs worker URL   provides the functions that describe an argument
-//   values.mjs caller URL   asks the node's functions for each input
+//   values.mjs caller URL   asks the node's functions for each input, and sends some of them back
 import { pathToFileURL } from "node:url";
 import * as cbor from "../../../clients/js/node_modules/cborg/cborg.js";
 
@@ -26,6 +26,7 @@ function describe(value) {
 }
 
 function work() {
+  process.stdin.on("end", () => process.exit()).resume(); // so that it cannot outlive a test that has timed out
   const options = { locs: ["javascript"], codec: "cbor" };
   const seeMember = (id, members) => ({ javascript: describe(members.X) });
   cluster.offer({
@@ -53,9 +54,23 @@ async function receive(codec, route, id, subjects) {
   }
 }
 
+// sendBack sends a value as the SDK has decoded it from CBOR, which gives it the SDK's own types for bytes, times and so on.
+async function sendBack(codec, id, subject) {
+  const send = (value) => cluster.with({ codec, at: "go" }).call("see", id, value);
+  const failure = () => ({ typed: ["error"], any: ["error"] });
+  const seen = await routes.result(cluster.with({ codec: "cbor" }), id).then(send).catch(failure);
+  for (const [receiver, [text]] of Object.entries(seen)) {
+    console.log(`${subject} route=sent-back codec=${codec} path=direct receiver=${receiver}\t${text}`);
+  }
+}
+
 async function call() {
   for (const [id, subjects] of Object.entries(await cluster.call("subjects"))) {
     await Promise.all(["cbor", "json"].flatMap((codec) => Object.keys(routes).map((route) => receive(codec, route, id, subjects))));
+    if (subjects.length === 1) {
+      await sendBack("cbor", id, ...subjects);
+      await sendBack("json", id, ...subjects);
+    }
   }
   await cluster.close();
 }

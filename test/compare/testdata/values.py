@@ -1,11 +1,13 @@
 """Prints what the Python SDK makes of the inputs of test/compare/values.
 
     values.py worker URL   provides the functions that describe an argument
-    values.py caller URL   asks the node's functions for each input
+    values.py caller URL   asks the node's functions for each input, and sends some of them back
 """
 
 import asyncio
+import os
 import sys
+import threading
 
 import mpreg
 
@@ -55,6 +57,17 @@ async def receive(cluster, codec, route, name, subjects):
         print(f"{subject} route={route.__name__} codec={codec} path=direct receiver=python\t{text}")
 
 
+async def send_back(cluster, codec, name, subject):
+    """Sends a value that the SDK has decoded from CBOR, which gives it the SDK's types for bytes and times."""
+    try:
+        value = await result(cluster.options(codec="cbor"), name)
+        seen = await cluster.options(codec=codec, at="go").call("see", name, value)
+    except (mpreg.Error, TypeError, ValueError):
+        seen = {"typed": ["error"], "any": ["error"]}
+    for receiver, (text,) in seen.items():
+        print(f"{subject} route=sent-back codec={codec} path=direct receiver={receiver}\t{text}")
+
+
 async def call(url):
     async with mpreg.Cluster(url) as cluster:
         for name, subjects in (await cluster.call("subjects")).items():
@@ -63,11 +76,21 @@ async def call(url):
                 for codec in ("cbor", "json")
                 for route in (result, item, collected)
             ))
+            if len(subjects) == 1:
+                await send_back(cluster, "cbor", name, *subjects)
+                await send_back(cluster, "json", name, *subjects)
+
+
+def exit_with_test():
+    """Ends this process when its standard input ends, so that it cannot outlive a test that has timed out."""
+    sys.stdin.read()
+    os._exit(0)
 
 
 if __name__ == "__main__":
     role, node_url = sys.argv[1:]
     if role == "worker":
+        threading.Thread(target=exit_with_test, daemon=True).start()
         work(node_url)
     else:
         asyncio.run(call(node_url))

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/big"
 	"net/netip"
 	"reflect"
@@ -37,20 +38,32 @@ func see(in input, decode func(dst any) error) view {
 	}
 }
 
-// decodeAs describes the value as a t. A value that has arrived intact is marked, so that a reader of two outcomes can
-// tell which is the right one.
 func decodeAs(in input, t reflect.Type, decode func(dst any) error) []string {
 	dst := reflect.New(t)
 	if err := decode(dst.Interface()); err != nil {
 		return []string{"error: does not decode"}
 	}
-	texts := describeHalves(in, dst.Elem().Interface())
+	return describeArrival(in, dst.Elem().Interface())
+}
+
+// describeArrival marks what has arrived intact, so that a reader of two outcomes can tell which is the right one.
+func describeArrival(in input, got any) []string {
+	texts := describeHalves(in, got)
 	for i, sent := range describeHalves(in, in.declared)[:len(texts)] {
 		if texts[i] == sent {
 			texts[i] = "intact " + sent
 		}
+		texts[i] = abbreviate(texts[i])
 	}
 	return texts
+}
+
+// abbreviate replaces most of a long text with its length and checksum.
+func abbreviate(text string) string {
+	if len(text) <= 1000 {
+		return text
+	}
+	return fmt.Sprintf("%.60s... (%d bytes, checksum %08x)", text, len(text), crc32.ChecksumIEEE([]byte(text)))
 }
 
 func describeHalves(in input, x any) []string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -20,49 +21,58 @@ import (
 const longDecimal = "12345678901234567890.1234567890"
 
 // values are sent alone, and beside each of the neighbors. A name has no spaces.
-var values = map[string]any{
-	"decimal":           specimen.Verbatim("12.55"),
-	"decimal-scaled":    specimen.Verbatim("12.50"),
-	"decimal-whole":     specimen.Verbatim("12.00"),
-	"decimal-long":      specimen.Verbatim(longDecimal),
-	"decimal-tiny":      specimen.Verbatim("0.000000010"),
-	"decimal-exponent":  specimen.Verbatim("1.5E+3"),
-	"decimal-huge":      specimen.Verbatim("1e400"),
-	"decimal-minus-0":   specimen.Verbatim("-0.00"),
-	"decimal-in-any":    map[string]any{"price": specimen.Verbatim("12.50")},
-	"decimal-in-reader": invoice{[]byte("pdf"), "12.50"},
-	"decimal-unread":    writeOnly{"12.50"},
-	"map-ordered":       specimen.Verbatim(`{"z":1,"a":2}`),
-	"map-of-decimals":   specimen.Verbatim(`{"pen":2,"apple":1.50}`),
-	"map-repeated-key":  specimen.Verbatim(`{"a":1,"a":2}`),
-	"map-cents-keys":    map[cents]int{200: 2},
-	"map-nil":           map[string]int(nil),
-	"text-escaped":      specimen.Verbatim(`"\u003cb\u003e"`),
-	"text-unicode":      "é\u2028<\x00😀",
-	"text-invalid":      "a\xffb",
-	"number":            json.Number("7.10"),
-	"number-long":       json.Number(longDecimal),
-	"raw":               json.RawMessage(`{"z":12.50,"a":2}`),
-	"raw-long":          json.RawMessage(`[` + longDecimal + `]`),
-	"big-int":           new(big.Int).Lsh(big.NewInt(-3), 90),
-	"big-float":         big.NewFloat(1.25),
-	"int-min":           int64(math.MinInt64),
-	"uint-max":          uint64(math.MaxUint64),
-	"float-whole":       2.0,
-	"float32":           float32(0.1),
-	"floats":            []float64{0.5, -1, 1e21},
-	"floats32":          []float32{0.1, 2},
-	"slice-nil":         []string(nil),
-	"bytes-empty":       []byte{},
-	"byte-array":        [3]byte{1, 2, 255},
-	"duration":          90 * time.Second,
-	"time-zero":         time.Time{},
-	"time-zoned":        time.Date(2024, 3, 4, 9, 0, 0, 5, time.FixedZone("", 8*3600)),
-	"address":           netip.MustParseAddr("::1"),
-	"quoted-in-reader":  account{5},
-	"inherited-cbor":    derived{base{1}, "note"},
-	"proto":             &apipb.Method{Name: "m", RequestStreaming: true},
-	"proto-value":       structpb.NewNumberValue(1.5),
+var values = map[string]value{
+	"decimal":           of(specimen.Verbatim("12.55")),
+	"decimal-scaled":    of(specimen.Verbatim("12.50")),
+	"decimal-whole":     of(specimen.Verbatim("12.00")),
+	"decimal-long":      of(specimen.Verbatim(longDecimal)),
+	"decimal-tiny":      of(specimen.Verbatim("0.000000010")),
+	"decimal-exponent":  of(specimen.Verbatim("1.5E+3")),
+	"decimal-huge":      of(specimen.Verbatim("1e400")),
+	"decimal-minus-0":   of(specimen.Verbatim("-0.00")),
+	"decimal-in-any":    of(map[string]any{"price": specimen.Verbatim("12.50")}),
+	"decimal-in-reader": of(invoice{[]byte("pdf"), "12.50"}),
+	"decimal-unread":    of(writeOnly{"12.50"}),
+	"map-ordered":       of(specimen.Verbatim(`{"z":1,"a":2}`)),
+	"map-of-decimals":   of(specimen.Verbatim(`{"pen":2,"apple":1.50}`)),
+	"map-repeated-key":  of(specimen.Verbatim(`{"a":1,"a":2}`)),
+	"map-cents-keys":    of(map[cents]int{200: 2}),
+	"map-nil":           of(map[string]int(nil)),
+	"text-escaped":      of(specimen.Verbatim(`"\u003cb\u003e"`)),
+	"text-unicode":      of("é\u2028<\x00😀"),
+	"text-invalid":      of("a\xffb"),
+	"number":            of(json.Number("7.10")),
+	"number-long":       of(json.Number(longDecimal)),
+	"raw":               of(json.RawMessage(`{"z":12.50,"a":2}`)),
+	"raw-long":          of(json.RawMessage(`[` + longDecimal + `]`)),
+	"big-int":           of(new(big.Int).Lsh(big.NewInt(-3), 90)),
+	"big-float":         of(big.NewFloat(1.25)),
+	"int-min":           of(int64(math.MinInt64)),
+	"uint-max":          of(uint64(math.MaxUint64)),
+	"float-whole":       of(2.0),
+	"float32":           of(float32(0.1)),
+	"floats":            of([]float64{0.5, -1, 1e21}),
+	"floats32":          of([]float32{0.1, 2}),
+	"slice-nil":         of([]string(nil)),
+	"bytes-empty":       of([]byte{}),
+	"byte-array":        of([3]byte{1, 2, 255}),
+	"duration":          of(90 * time.Second),
+	"time-zero":         of(time.Time{}),
+	"time-zoned":        of(time.Date(2024, 3, 4, 9, 0, 0, 5, time.FixedZone("", 8*3600))),
+	"address":           of(netip.MustParseAddr("::1")),
+	"quoted-in-reader":  of(account{5}),
+	"inherited-cbor":    of(derived{base{1}, "note"}),
+	"proto":             of(&apipb.Method{Name: "m", RequestStreaming: true}),
+	"proto-value":       of(structpb.NewNumberValue(1.5)),
+}
+
+// loneValues are sent only alone, because they are large or resemble a neighbor.
+var loneValues = map[string]value{
+	"bytes-alone":  of([]byte("\x00\xffa")),
+	"nan-alone":    of(math.NaN()),
+	"bytes-large":  of(bytes.Repeat([]byte("\x00\xffa"), 24<<10)),
+	"text-large":   of(strings.Repeat("é<a", 18<<10)),
+	"floats-large": of(slices.Repeat([]float64{0.5, -1, 1e21}, 1<<10)),
 }
 
 // neighbors share a struct with a value, and so its codec. Most have another form in JSON than in CBOR.
@@ -80,8 +90,9 @@ var neighbors = map[string]any{
 type input struct {
 	names     []string // of the value, or of both halves of the pair
 	sent      any
-	declared  any  // has the type that a typed receiver declares
-	generated bool // there are thousands of these, so each takes only some routes
+	declared  any         // has the type that a typed receiver declares
+	static    *staticType // nil unless the input is a value of this file, alone
+	generated bool        // there are thousands of these, so each takes only some routes
 }
 
 // id identifies the input between processes. An index would not, because the specimens depend on the version of Go.
@@ -117,10 +128,13 @@ var inputs = func() map[string]input {
 }()
 
 func ownInputs() (all []input) {
-	for name, value := range values {
-		all = append(all, input{names: []string{name}, sent: value, declared: value})
+	for name, v := range loneValues {
+		all = append(all, v.input(name))
+	}
+	for name, v := range values {
+		all = append(all, v.input(name))
 		for neighborName, neighbor := range neighbors {
-			pair := specimen.Pair{A: specimen.Half{Name: name, Value: value}, B: specimen.Half{Name: neighborName, Value: neighbor}}
+			pair := specimen.Pair{A: specimen.Half{Name: name, Value: v.value}, B: specimen.Half{Name: neighborName, Value: neighbor}}
 			all = append(all, pairInput(pair, false))
 		}
 	}

@@ -69,7 +69,11 @@ func sendToGo(ctx context.Context, out io.Writer, nodeURL, relayURL string) erro
 	if err != nil {
 		return err
 	}
-	_, err = io.WriteString(out, inProcess+overHTTP)
+	schemas, err := fetchSchemas(ctx, nodeURL)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(out, inProcess+overHTTP+schemas)
 	return err
 }
 

@@ -68,6 +68,13 @@ func register(s *mpreg.Server) {
 	} {
 		s.MustRegister(name, fn, goLoc)
 	}
+	for id, in := range inputs {
+		if in.static != nil {
+			for route, fn := range in.static.functions {
+				_ = s.Register(route+"."+id, fn) // a type that is rejected has no schema, which is an outcome too
+			}
+		}
+	}
 }
 
 // handwrittenSubjects tells an SDK's script which inputs to ask for, and what to call their outcomes.

@@ -24,6 +24,7 @@ type needs uint8
 const (
 	goFunctions needs = 1 << iota // workers lack the functions that the route calls
 	pairs                         // the route uses the fields of a pair
+	staticTypes                   // the route uses input.static
 )
 
 var routes = []route{
@@ -33,6 +34,8 @@ var routes = []route{
 	{"input-item", inputItem, goFunctions},
 	{"result", result, goFunctions},
 	{"item", item, goFunctions},
+	{"typed-result", staticResult, goFunctions | staticTypes},
+	{"typed-item", staticItem, goFunctions | staticTypes},
 	{"collected", collected, goFunctions},
 	{"fan-out-list", fanOutList, goFunctions},
 	{"literal", graph(literal), 0},
@@ -90,6 +93,16 @@ func item(ctx context.Context, c call) (last view, _ error) {
 		last = see(c.input, v.Decode)
 	}
 	return last, nil
+}
+
+func staticResult(ctx context.Context, c call) (view, error) {
+	got, err := c.static.result(ctx, c.at(), c.id())
+	return view{"typed": describeArrival(c.input, got)}, err
+}
+
+func staticItem(ctx context.Context, c call) (view, error) {
+	got, err := c.static.item(ctx, c.at(), c.id())
+	return view{"typed": describeArrival(c.input, got)}, err
 }
 
 // collected calls a streaming function as a plain one, so that the node collects its items into a list.

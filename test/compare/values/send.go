@@ -35,6 +35,8 @@ func (t trial) includes(in input, r route) bool {
 		return false
 	case r.uses&pairs != 0 && !in.isPair():
 		return false
+	case r.uses&staticTypes != 0 && in.static == nil:
+		return false
 	case t.plain:
 		return r.isPlain()
 	case !in.generated:
@@ -79,8 +81,11 @@ func (t trial) sendInput(ctx context.Context, client *mpreg.Client, in input) st
 
 func (t trial) writeOutcomes(lines *strings.Builder, in input, r route, seen view, err error) {
 	receivers := goReceivers
-	if t.worker != "" {
+	switch {
+	case t.worker != "":
 		receivers = []string{t.worker}
+	case r.uses&staticTypes != 0:
+		receivers = []string{"typed"}
 	}
 	for _, receiver := range receivers {
 		texts := seen[receiver]
@@ -88,7 +93,7 @@ func (t trial) writeOutcomes(lines *strings.Builder, in input, r route, seen vie
 			texts = []string{describeError(err)}
 		}
 		for i, subject := range in.subjects() {
-			outcome := texts[min(i, len(texts)-1)] // an error stands for both halves
+			outcome := abbreviate(texts[min(i, len(texts)-1)]) // an error stands for both halves
 			fmt.Fprintf(lines, "%s route=%s codec=%s path=%s receiver=%s\t%s\n", subject, r.name, t.codec, t.path, receiver, outcome)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 // A caller is a program that is connected to one node.
 type caller struct {
+	report *report
 	client *mpreg.Client
 	http   *http.Client
 	url    string        // the node's HTTP URL
@@ -43,6 +44,9 @@ func stream(ctx context.Context, c caller, t task) error {
 	for item, err := range streamDef.Bind(c.client)(ctx, t) {
 		if err != nil {
 			return err
+		}
+		if size == 0 {
+			c.report.firstItem(t.ID)
 		}
 		size += len(item)
 		sleep(c.pause)

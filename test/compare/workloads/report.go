@@ -18,11 +18,14 @@ import (
 
 // A report collects what callers and operators would notice. It is safe for concurrent use.
 type report struct {
+	hasCache bool // the host keeps the memory nearly full
+
 	mu      sync.Mutex
 	pending map[int]*pendingCall // by ID
 	failed  int
 	stalled int             // calls that started only after a forced garbage collection had ended
 	waits   []time.Duration // from sending a call to the start of its function
+	items   []time.Duration // from sending a stream to the arrival of its first item
 	totals  []time.Duration // from sending a call to its successful end
 	signals map[signal]bool
 }
@@ -36,8 +39,8 @@ type pendingCall struct {
 // A signal is an error of a call, a warning in a log, or a problem in a node's status.
 type signal struct{ measure, subject string }
 
-func newReport() *report {
-	return &report{pending: make(map[int]*pendingCall), signals: make(map[signal]bool)}
+func newReport(hasCache bool) *report {
+	return &report{hasCache: hasCache, pending: make(map[int]*pendingCall), signals: make(map[signal]bool)}
 }
 
 // forcedCollections counts the garbage collections that the program has asked for, and that have ended. Fake time stands
@@ -71,6 +74,18 @@ func (r *report) started(id int) {
 	if wait == 0 && collections > call.collections {
 		r.stalled++
 	}
+}
+
+func (r *report) firstItem(id int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.items = append(r.items, time.Since(r.pending[id].sent))
+}
+
+func (r *report) failedCalls() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.failed
 }
 
 func (r *report) ended(id int, err error) {
@@ -116,7 +131,7 @@ func (r *report) watch(ctx context.Context, cluster *mpregtest.Cluster) {
 		}
 		for _, node := range cluster.Nodes() {
 			for _, symptom := range node.Server().Status().Symptoms {
-				if !isAboutHeap(symptom) {
+				if !r.hasCache || !isAboutHeap(symptom) {
 					r.notice("problem", symptom.Kind+"/"+symptom.Subject)
 				}
 			}
@@ -139,6 +154,8 @@ func (r *report) outcomes(pair string) string {
 		"stalled-calls":   r.stalled,
 		"start-median-ms": percentile(r.waits, 50),
 		"start-max-ms":    percentile(r.waits, 100),
+		"item-median-ms":  percentile(r.items, 50),
+		"item-max-ms":     percentile(r.items, 100),
 		"end-median-ms":   percentile(r.totals, 50),
 		"end-max-ms":      percentile(r.totals, 100),
 	}

@@ -35,12 +35,13 @@ const (
 )
 
 func (w workload) run(t *testing.T, h host) *report {
-	r := newReport()
+	r := newReport(h.memory.cachePercent > 0)
 	cluster := w.startCluster(t, h, r)
 	callers := make([]caller, w.clients)
 	for i := range callers {
 		callers[i] = h.newCaller(t, cluster, r)
 		callers[i].pause = w.pause
+		callers[i].report = r
 	}
 
 	watching, stopWatching := context.WithCancel(t.Context())
@@ -66,6 +67,11 @@ func (w workload) run(t *testing.T, h host) *report {
 	sleep(aftermath)
 	stopWatching()
 	watcher.Wait()
+
+	// A workload or a host that a mistake has broken would fail alike in all versions, and so compare nothing.
+	if failed := r.failedCalls(); failed == w.calls || (failed > 0 && h == host{}) {
+		t.Errorf("%d of %d calls have failed:\n%s", failed, w.calls, r.outcomes(""))
+	}
 	return r
 }
 
