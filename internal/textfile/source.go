@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -16,10 +15,12 @@ const checkInterval = time.Second
 // Source holds a value loaded from files and reloads it when they change, so that a
 // certificate or token can be rotated without a restart. It is safe for concurrent use.
 type Source[T any] struct {
-	names    []string
-	load     func() (T, error)
-	current  atomic.Pointer[snapshot[T]]
-	checking sync.Mutex // held while one goroutine checks the files; only Refresh waits for it
+	names   []string
+	load    func() (T, error)
+	current atomic.Pointer[snapshot[T]]
+
+	// checking is nil unless a goroutine is checking the files. The channel is closed when that check has ended.
+	checking atomic.Pointer[chan struct{}]
 }
 
 // snapshot is the value and the state of the files at the time of one check.
@@ -48,33 +49,39 @@ func Open[T any](load func() (T, error), names ...string) (*Source[T], error) {
 // so far, Latest keeps the previous value and tries again at every check: the cause may be
 // one that leaves the files unchanged, such as their permissions or another file.
 func (s *Source[T]) Latest(log *slog.Logger) T {
-	v := s.current.Load()
-	if time.Since(v.checkedAt) < checkInterval || !s.checking.TryLock() {
-		return v.value
+	if time.Since(s.current.Load().checkedAt) >= checkInterval {
+		s.tryUpdate(log)
 	}
-	defer s.checking.Unlock()
-	return s.update(log)
+	return s.Loaded()
 }
 
 // Loaded returns the value of the last check, without reading the clock.
 func (s *Source[T]) Loaded() T { return s.current.Load().value }
 
 // Refresh is like Latest, but does not miss a change of the last second. If the files are unchanged, it costs a system call
-// for each.
+// for each. If they are being reloaded, it waits for the result, which all who wait share.
 func (s *Source[T]) Refresh(log *slog.Logger) T {
-	if slices.EqualFunc(s.stat(), s.current.Load().files, unchanged) {
-		return s.Latest(log)
+	for !slices.EqualFunc(s.stat(), s.current.Load().files, unchanged) {
+		if s.tryUpdate(log) {
+			return s.Loaded()
+		}
+		if done := s.checking.Load(); done != nil {
+			<-*done
+		}
 	}
-	s.checking.Lock()
-	defer s.checking.Unlock()
-	return s.update(log)
+	return s.Latest(log)
 }
 
-// update checks the files and returns the current value. The caller holds s.checking.
-func (s *Source[T]) update(log *slog.Logger) T {
-	next := s.check(s.current.Load(), log)
-	s.current.Store(next)
-	return next.value
+// tryUpdate checks the files, and reports false if another goroutine is doing that. So load never runs concurrently.
+func (s *Source[T]) tryUpdate(log *slog.Logger) bool {
+	done := make(chan struct{})
+	if !s.checking.CompareAndSwap(nil, &done) {
+		return false
+	}
+	defer close(done)
+	defer s.checking.Store(nil)
+	s.current.Store(s.check(s.current.Load(), log))
+	return true
 }
 
 // check returns the successor of last. It logs each failure once per version of the files.

@@ -173,3 +173,50 @@ func TestSourceDoesNotBlockDuringReload(t *testing.T) {
 		f.check(t, "longer", 2)
 	})
 }
+
+// Goroutines that waited for a mutex would keep synctest.Wait from returning.
+func TestRefreshesShareOneReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		f.block = make(chan struct{})
+		writeFile(t, f.name, "longer", modTime)
+		results := make(chan string)
+		for range 3 {
+			go func() { results <- f.source.Refresh(testkit.Quiet) }()
+		}
+		synctest.Wait()
+		close(f.block)
+		for range 3 {
+			if got := <-results; got != "longer" {
+				t.Errorf("Refresh() = %q, want the new contents", got)
+			}
+		}
+		f.check(t, "longer", 2)
+	})
+}
+
+func TestRefreshSeesAChangeDuringAReload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		name := filepath.Join(t.TempDir(), "token")
+		writeFile(t, name, "1", modTime)
+		proceed := make(chan struct{}, 1)
+		proceed <- struct{}{}
+		source, err := textfile.Open(func() (string, error) {
+			data, err := textfile.Read(name)
+			<-proceed
+			return string(data), err
+		}, name)
+		must(t, err)
+		writeFile(t, name, "22", modTime)
+		go source.Refresh(testkit.Quiet)
+		synctest.Wait()
+		writeFile(t, name, "333", modTime)
+		result := make(chan string)
+		go func() { result <- source.Refresh(testkit.Quiet) }()
+		synctest.Wait()
+		close(proceed)
+		if got := <-result; got != "333" {
+			t.Errorf("Refresh() = %q, want the contents that the running reload has missed", got)
+		}
+	})
+}
