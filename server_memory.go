@@ -5,40 +5,34 @@ import (
 	"os"
 
 	"github.com/mpreg/mpreg/internal/admission"
-	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/memlimit"
 )
 
 // A memoryLimit ties a node to the hard memory limit of its process. It is zero if there is none.
-type memoryLimit struct {
-	allowance memlimit.Allowance
-	budgets   config.Budgets
-	gauge     *memlimit.Gauge
-}
+type memoryLimit struct{ gauge *memlimit.Gauge }
 
-// followMemoryLimit makes a node's controller observe the hard limit. given has the user's settings.
-func followMemoryLimit(controller *admission.Controller, given config.Config) memoryLimit {
-	root := os.DirFS("/")
-	m := memoryLimit{allowance: memlimit.Find(root)}
-	if m.allowance.Limit == 0 {
-		return m
+// followMemoryLimit makes a node's controller observe the hard limit. given has the user's settings, without defaults.
+func followMemoryLimit(controller *admission.Controller, given *Config) memoryLimit {
+	setting := given.MemoryLimitBytes
+	find := func() memlimit.Allowance { return memlimit.Find(os.DirFS("/"), setting) }
+	gauge := memlimit.NewGauge(find, controller.Footprint)
+	if gauge != nil {
+		controller.SetHardLimit(gauge, admission.ExplicitSettings{
+			MaxInFlight: given.MaxInFlight != 0, MaxInFlightBytes: given.MaxInFlightBytes != 0,
+			MaxLinks: given.MaxLinks != 0, LeaseMemoryBytes: given.LeaseMemoryBytes != 0,
+		})
 	}
-	m.budgets = config.BudgetsFor(m.allowance.Basis(), given)
-	m.gauge = memlimit.NewGauge(root, m.allowance, controller.Demand)
-	controller.SetHardLimit(m.gauge, m.budgets)
-	return m
+	return memoryLimit{gauge}
 }
 
-func (m *memoryLimit) log(log *slog.Logger) {
+func (m memoryLimit) log(log *slog.Logger) {
 	if m.gauge != nil {
-		log.Info("memory limit found: these budgets apply while the process is near it",
-			"limit_bytes", m.allowance.Limit, "available_bytes", m.allowance.Available,
-			"max_in_flight", m.budgets.MaxInFlight, "max_in_flight_bytes", m.budgets.MaxInFlightBytes,
-			"max_links", m.budgets.MaxLinks, "lease_memory_bytes", m.budgets.LeaseMemoryBytes)
+		r := m.gauge.Measure()
+		log.Info("memory limit found", "limit_bytes", r.Limit, "available_bytes", r.Available)
 	}
 }
 
-func (m *memoryLimit) close() {
+func (m memoryLimit) close() {
 	if m.gauge != nil {
 		m.gauge.Close()
 	}

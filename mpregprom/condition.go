@@ -58,6 +58,8 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return each(s.Ignoring) }},
 	{counter, "mpreg_refusals_total", "limit", "Requests, commands and connections rejected before execution, by limit or other reason.",
 		func(s *mpreg.Status) values { return refusals(s.Refused) }},
+	{counter, "mpreg_memory_rejections_total", "", "Requests, connections and results that did not fit the memory limit of the process.",
+		func(s *mpreg.Status) values { return one(s.MemoryRejections) }},
 	{counter, "mpreg_retries_total", "", "Retries of failed attempts on other nodes or workers.",
 		func(s *mpreg.Status) values { return one(s.Retries) }},
 	{gauge, "mpreg_ejected_nodes", "", "Nodes that routing avoids for some function, because their calls fail or are slow.",

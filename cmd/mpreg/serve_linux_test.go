@@ -153,3 +153,21 @@ func TestServeFollowsItsMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestServeObeysTheMemoryLimitSetting(t *testing.T) {
+	testkit.Large(t)
+	for setting, wantLimit := range map[string]bool{"-1": false, "512MiB": true} {
+		node := &nodeProcess{Cmd: exec.CommandContext(t.Context(), "prlimit", "--data=2000000000", build(t), "serve", "--port", "0"), t: t}
+		node.Env = append(os.Environ(), "GOMEMLIMIT=", "MPREG_MEMORY_LIMIT_BYTES="+setting)
+		node.Stderr = &node.log
+		testkit.Must(t, node.Start())
+		t.Cleanup(func() { _ = node.Wait() })
+		node.awaitLog("node started")
+		if wantLimit {
+			node.awaitLog("536870912")
+		}
+		if got := strings.Contains(node.log.String(), "set GOMEMLIMIT"); got != wantLimit {
+			t.Errorf("with the setting %s, the node has set GOMEMLIMIT: %v, want %v", setting, got, wantLimit)
+		}
+	}
+}

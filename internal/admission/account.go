@@ -133,7 +133,7 @@ func (a *account) hasBudget() bool {
 	if a.quota.graphs != nil {
 		return a.graphHasBudget()
 	}
-	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.usedOfClient()) || !a.hasHeadroom() {
+	if !a.clientHasBudget(a.calls()) || !a.leavesHalfOf(2*a.limit(), a.usedOfClient()) {
 		return false
 	}
 
@@ -168,7 +168,6 @@ func (a *account) grant(r *Reservation) {
 	r.state = granted
 	r.since = time.Now()
 	r.round = a.round
-	r.expected = a.forecast.size
 	if a.closed {
 		r.round++
 	} else {
@@ -247,13 +246,7 @@ func (a *account) onTimeout() {
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	a.adoptNodeEstimate()
-	overdue := a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout()
-	switch {
-	case overdue && a.mayExhaustMemory():
-		// The results may only be late because the process is overloaded, so the waiting calls start gradually.
-		a.forecast.size /= roundDecay
-		a.since = time.Now()
-	case overdue:
+	if a.canTimeOut() && time.Since(a.since) >= a.forecast.timeout() {
 		if a.forecast.source != ownResults && !a.forecast.hasResult {
 			// The predicted results did not come. Lower the node's estimate, or other clients would wait in vain too.
 			e, _ := c.results.sizes.get(a.key.function)
@@ -289,15 +282,12 @@ func (a *account) reconcile() {
 	} else if a.key.caller != 0 {
 		a.quota.batchResults += charge - a.charged
 	}
-	a.controller.results.computing += charge - a.charged
-	a.controller.results.charged += min(charge, 1) - min(a.charged, 1)
 	a.charged = charge
 
 	waitingAccounts := &a.controller.results.waiting
 	switch {
 	case a.waiting.Len() > 0 && a.queued == nil:
 		a.queued = waitingAccounts.PushBack(a)
-		a.controller.scheduleRecheck()
 	case a.waiting.Len() == 0 && a.queued != nil:
 		waitingAccounts.Remove(a.queued)
 		a.queued = nil

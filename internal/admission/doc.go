@@ -11,8 +11,8 @@
 // runs, and as unread until its response is written. Far from the limits, a request takes its slot and bytes from the
 // cache of its stripe, without a node-wide lock. There is about one stripe per processor.
 //
-// Read controller.go first, then memory.go, quota.go and cache.go. pressure.go, unreserved.go and streamstart.go add
-// the rules for a process with a hard memory limit.
+// Read controller.go first, then memory.go, quota.go and cache.go. hardlimit.go and hardlimit_running.go add
+// the rule for a process with a hard memory limit.
 //
 // # Queueing for a function
 //

@@ -61,5 +61,5 @@ func (a *account) graphHasBudget() bool {
 		used = usage.byDepth[0]
 	}
 	fitsShared := leavesParts && a.leavesHalfOf(shared, used)
-	return (fitsReserve || fitsShared) && a.hasHeadroom()
+	return fitsReserve || fitsShared
 }

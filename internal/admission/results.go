@@ -3,7 +3,6 @@ package admission
 import (
 	"container/list"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -23,17 +22,10 @@ const (
 // [Controller.LearnResult] and [Reservation.Release]. Its response then counts through [Controller.AddUnread]. The
 // decisions are made by an account, which holds the reservations of one client for one function.
 type resultBudget struct {
-	mu         sync.Mutex   // also guards all accounts and Reservations; acquired before Controller.mu
-	sizes      resultSizes  // the node's estimates, from the results of all clients
-	bytes      int64        // reserved and unread bytes, with each client capped at maxResultShare
-	computing  int64        // reserved bytes, without a cap
-	unread     atomic.Int64 // unread bytes, without a cap; may be read without mu
-	encoding   atomic.Int64 // see BeginEncoding
-	inTransit  atomic.Int64 // see HoldItem and Download
-	unsent     atomic.Int64 // see AddItemBytes
-	charged    int64        // the number of accounts that have reserved bytes
-	waiting    list.List    // the *accounts that have waiting calls, in round-robin order
-	recheckDue bool         // see scheduleRecheck
+	mu      sync.Mutex  // also guards all accounts and Reservations
+	sizes   resultSizes // the node's estimates, from the results of all clients
+	bytes   int64       // reserved and unread bytes, with each client capped at maxResultShare
+	waiting list.List   // the *accounts that have waiting calls, in round-robin order
 }
 
 // A Payer says whose budget a result uses. The calls of a function queue behind each other only if they have equal payers.
@@ -49,12 +41,11 @@ func (p Payer) accountFor(function functionKey) accountKey {
 
 // A Reservation is a call's share of the budget for results. A nil *Reservation is valid and empty.
 type Reservation struct {
-	account  *account
-	state    reservationState
-	round    uint64    // the number of the account's round in which the reservation was granted
-	since    time.Time // when the reservation was granted, or the call started
-	basis    estimate  // the forecast at the time of the grant; zero if the forecast was a guess
-	expected int64     // the size in that forecast, even if it was a guess
+	account *account
+	state   reservationState
+	round   uint64    // the number of the account's round in which the reservation was granted
+	since   time.Time // when the reservation was granted, or the call started
+	basis   estimate  // the forecast at the time of the grant; zero if the forecast was a guess
 
 	// These fields are set only if the call had to wait.
 	granted chan struct{}
@@ -179,7 +170,6 @@ func (r *Reservation) Release() {
 	a := r.account
 	a.controller.results.mu.Lock()
 	defer a.controller.results.mu.Unlock()
-	a.controller.notice(resultFactor * a.forecast.size) // the result now counts as memory instead
 	a.release(r)
 	a.reconcile()
 	a.controller.grantWaiting()
@@ -256,9 +246,10 @@ func (c *Controller) AddUnread(quota *Quota, size int64) {
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	quota.unread.Add(size)
-	c.results.unread.Add(size)
+	if c.hard != nil {
+		c.hard.unread.Add(size)
+	}
 	c.addResults(quota, size)
-	c.notice(max(size, -size))
 	if size < 0 {
 		c.grantWaiting()
 	}

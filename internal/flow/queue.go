@@ -96,8 +96,9 @@ func (q *Queue[T]) CheckMemory(size int64) error {
 		return nil
 	}
 	q.mu.Lock()
-	defer q.mu.Unlock()
-	if q.window.unconsumed.Bytes < minBacklog {
+	backlog := q.window.unconsumed.Bytes
+	q.mu.Unlock()
+	if backlog < minBacklog {
 		return nil
 	}
 	return q.cfg.Budget.CheckBacklog(size)

@@ -38,7 +38,7 @@ func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.
 	var err error
 	if f.stream || caller.TakesItems() {
 		var items codec.Value
-		items, err = iterate(ctx, caller, func(yield func(any, error) bool) {
+		items, err = f.iterate(ctx, caller, func(yield func(any, error) bool) {
 			var failure error
 			result, failure = f.dynamic(ctx, args, func(item any) bool { return yield(item, nil) })
 			if failure != nil {
@@ -54,11 +54,7 @@ func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.
 	if err != nil || f.result == nil {
 		return codec.Value{}, err
 	}
-	var size int64
-	if reflect.TypeOf(result) == f.result {
-		size = f.resultSize.of(reflect.ValueOf(result))
-	}
-	return encodeResult(result, size, caller)
+	return encodeResult(result, f.sizeOf(result), caller)
 }
 
 // callDynamic runs the function for a caller that takes only its result. The error is a *[Failure].

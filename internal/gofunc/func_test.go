@@ -23,7 +23,8 @@ type options struct {
 type caller struct{ started bool }
 
 func (c *caller) Started()                              { c.started = true }
-func (*caller) Encoded(int64)                           {}
+func (*caller) BeginCopy(int64) error                   { return nil }
+func (*caller) EndCopy(int64)                           {}
 func (*caller) Returned(int64) error                    { return nil }
 func (*caller) Encode(x any) (codec.Value, error)       { return codec.Encode(codec.JSON{}, x) }
 func (*caller) TakesItems() bool                        { return false }

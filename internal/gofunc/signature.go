@@ -23,7 +23,7 @@ type signature struct {
 	// result is the type of the result or, if stream is set, of an item. It is nil if the function has no result.
 	result       reflect.Type
 	stream       bool
-	resultSize   sizer // nil for a stream, and if the size is fixed or cannot be guessed
+	resultSize   sizer // of a result or item; nil if the size is fixed or cannot be guessed
 	returnsError bool
 
 	// These say what decoding may show to application code, and so which memory a call may reuse.
@@ -61,7 +61,7 @@ func (f *Func) compile() error {
 	if err := f.compileNames(); err != nil {
 		return err
 	}
-	if f.result != nil && !f.stream {
+	if f.result != nil {
 		f.resultSize = newSizer(f.result, maxSizeDepth)
 	}
 	f.seesValues = f.input != nil || slices.ContainsFunc(f.params, func(p reflect.Type) bool {

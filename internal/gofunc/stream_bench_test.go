@@ -48,7 +48,8 @@ func (s *repeatedSource) Next(context.Context) (codec.Value, error) {
 type discarder struct{ codec codec.Codec }
 
 func (discarder) Started()                                {}
-func (discarder) Encoded(int64)                           {}
+func (discarder) BeginCopy(int64) error                   { return nil }
+func (discarder) EndCopy(int64)                           {}
 func (discarder) Returned(int64) error                    { return nil }
 func (d discarder) Encode(x any) (codec.Value, error)     { return codec.Encode(d.codec, x) }
 func (discarder) TakesItems() bool                        { return true }

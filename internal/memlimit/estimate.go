@@ -15,6 +15,8 @@ type runtimeStats struct {
 	live   int64 // the objects that survived the latest collection
 	goal   int64 // the size of objects by which the next collection will have ended
 	cycles int64 // the number of collections so far
+
+	softLimit int64 // GOMEMLIMIT
 }
 
 func readRuntime() runtimeStats {
@@ -26,13 +28,14 @@ func readRuntime() runtimeStats {
 		{Name: "/gc/heap/live:bytes"},
 		{Name: "/gc/heap/goal:bytes"},
 		{Name: "/gc/cycles/total:gc-cycles"},
+		{Name: "/gc/gomemlimit:bytes"},
 	}
 	metrics.Read(samples[:])
 	value := func(i int) int64 { return int64(min(samples[i].Value.Uint64(), unlimited)) }
 	total, released, free, objects := value(0), value(1), value(2), value(3)
 	return runtimeStats{
 		mapped: total, resident: total - released, objects: objects, overhead: total - released - free - objects,
-		live: value(4), goal: value(5), cycles: value(6),
+		live: value(4), goal: value(5), cycles: value(6), softLimit: value(7),
 	}
 }
 
@@ -43,53 +46,43 @@ func Reusable() int64 {
 	return now.mapped - now.overhead - now.objects
 }
 
-// These levels are percentages of the available memory.
-const (
-	nearPercent     = 80 // new work must stay below this level
-	criticalPercent = 90 // work that has been admitted must stay below this level
+// A Reading is the state of the memory at one time, in bytes.
+type Reading struct {
+	Limit, Available int64 // see Allowance
 
-	// softLimitPercent is the level that garbage should not exceed.
-	softLimitPercent = 85
+	// Free is how much the process can allocate if its garbage is collected, and Unused how much if it is not. Both may be
+	// negative.
+	Free, Unused int64
 
-	// minGarbagePercent is how much must have been allocated since the latest collection to justify another.
-	minGarbagePercent = 3
-)
+	// Collection is nil unless garbage has nearly filled the memory, and the runtime sees no need to slow down the goroutines
+	// that allocate. Large allocations should then wait until the channel is closed.
+	Collection <-chan struct{}
 
-// A Headroom is the number of bytes that the process can allocate before it reaches each level. Free is the distance
-// to the limit itself. All may be negative.
-type Headroom struct{ Near, Critical, Free int64 }
-
-// An assessment is what an estimator concludes from one sample.
-type assessment struct {
-	Headroom
-
-	// slack is Near if all garbage counted. The estimate stays good while much less than that is allocated.
-	slack int64
-
-	collection urgency
+	footprint int64 // at the time of the sample
 }
 
-// An urgency says when garbage must be collected, because it would exhaust the memory before the runtime collects it.
-type urgency int32
+// at returns r as it would be with a larger footprint. Under overload, a sample can wait long for a processor, so the
+// reading alone would be stale when it matters most.
+func (r Reading) at(footprint int64) Reading {
+	r.Free -= max(footprint-r.footprint, 0)
+	return r
+}
 
-const (
-	notNeeded   urgency = iota
-	soon                // in the background
-	beforeLarge         // before anything large is allocated
-	atOnce              // before any request proceeds
-)
+// negligibleDivisor makes a part of the limit that is about as large as the error of a reading.
+const negligibleDivisor = 32
+
+// Negligible returns an amount of memory that is too small to decide whether the process survives.
+func (r Reading) Negligible() int64 { return r.Limit / negligibleDivisor }
 
 // An estimator estimates the memory that a process needs.
 //
 // Garbage must not count, because a healthy process lets it fill GOMEMLIMIT. But the runtime knows the live objects only
-// as of its latest collection, and a burst can double them before the next. So the estimate adds the growth of the
-// demand since then. The demand is a generous guess at the memory of the running requests.
+// as of its latest collection, and a burst can double them before the next. So the estimate adds the growth of the node's
+// footprint since then, though never more than has really been allocated.
 type estimator struct {
-	previous sample
-	baseline int64 // the demand at the latest collection, or less
-
-	// survival is the fraction of new objects that survived the latest collection. It is near 0 in a steady state.
-	survival float64
+	previous    sample
+	baseline    int64     // the footprint at the latest collection, or less
+	collectedAt time.Time // when a sample first showed that collection
 
 	// unusable is the free memory that the runtime had when it last mapped more, at the time grewAt. That memory was too
 	// fragmented for the current allocations, yet it counts toward a virtual limit.
@@ -100,8 +93,8 @@ type estimator struct {
 // A sample is the state of the process at one time.
 type sample struct {
 	runtimeStats
-	demand int64
-	at     time.Time
+	footprint int64
+	at        time.Time
 }
 
 func (s *sample) inUse() int64 { return s.overhead + s.objects }
@@ -113,9 +106,8 @@ const fragmentationLifetime = 5 * time.Second
 func (e *estimator) observe(now sample) {
 	collected := now.cycles != e.previous.cycles
 	if collected {
-		e.baseline = min(e.previous.demand, now.demand) // the collection was between the two samples
-		allocated := max(e.previous.goal-e.previous.live, 1)
-		e.survival = float64(now.live-e.previous.live) / float64(allocated)
+		e.baseline = min(e.previous.footprint, now.footprint) // the collection was between the two samples
+		e.collectedAt = now.at
 	}
 	switch {
 	case now.mapped > e.previous.mapped && !collected: // a collection may have freed the memory only afterwards
@@ -127,50 +119,29 @@ func (e *estimator) observe(now sample) {
 	e.previous = now
 }
 
-func (e *estimator) assess(a Allowance, now sample) assessment {
+// read returns the reading for a sample, and whether garbage must be collected now.
+func (e *estimator) read(a Allowance, now sample) (_ Reading, collect bool) {
 	e.observe(now)
 	if a.Virtual {
 		now.overhead += e.unusable
 	}
-	growth := now.demand - e.baseline
-	if growth < 0 {
-		growth /= DemandFactor // requests that end may free only their messages
-	}
-	if e.survival > 0 && growth >= 0 { // functions allocate too, which the demand does not show
-		growth = max(growth, int64(e.survival*float64(now.objects-now.live)))
-	}
-	needed := now.overhead + min(now.live+growth, now.objects)
-	return assessment{
-		Headroom:   Headroom{a.level(nearPercent) - needed, a.level(criticalPercent) - needed, a.level(100) - needed},
-		slack:      a.level(nearPercent) - now.inUse(),
-		collection: a.urgencyAt(&now),
-	}
+	live := min(max(now.live+now.footprint-e.baseline, 0), now.objects)
+	return Reading{
+		Limit: a.Limit, Available: a.Available, footprint: now.footprint,
+		Free: a.Available - now.overhead - live, Unused: a.Available - now.inUse(),
+	}, a.needsCollection(&now)
 }
 
-func (a Allowance) level(percent int64) int64 { return a.Basis() / 100 * percent }
-
-func (a Allowance) urgencyAt(now *sample) urgency {
-	safeGoal := a.level(100 - minGarbagePercent)
-	if a.Virtual { // the heap needs more address space than memory
-		safeGoal = a.level(criticalPercent)
+// needsCollection reports whether garbage must be collected now, because the runtime would let it exceed the limit.
+func (a Allowance) needsCollection(now *sample) bool {
+	safeGoal := a.Available
+	if now.softLimit > a.Limit { // the runtime then returns memory slowly, so it needs more than its goal
+		safeGoal = a.SoftLimit()
 	}
-	collectsInTime := now.overhead+now.goal <= safeGoal
-	// Garbage may take a third of the free memory, so that a large heap is not collected all the time.
-	free := a.Basis() - now.overhead - now.live
-	hasGarbage := now.objects-now.live > max(free/3, a.level(minGarbagePercent))
-	switch {
-	case collectsInTime || !hasGarbage || now.inUse() <= a.level(nearPercent):
-		return notNeeded
-	case now.inUse() <= a.level(softLimitPercent):
-		return soon
-	case now.inUse() <= a.level(criticalPercent):
-		return beforeLarge
-	}
-	return atOnce
+	negligible := a.Limit / negligibleDivisor
+	plansTooLate := now.overhead+now.goal > safeGoal
+	isBehind := now.objects > now.goal+negligible // it gives at most half of the processor time to collections
+	// Garbage may take half of the room, so that a large heap is not collected all the time.
+	room := max(a.Available-now.overhead-now.live, negligible)
+	return (plansTooLate || isBehind) && now.objects-now.live > room/2
 }
-
-// SoftLimit returns a suitable GOMEMLIMIT in bytes, or 0 if there is no hard limit.
-func (a Allowance) SoftLimit() int64 { return a.level(softLimitPercent) }
-
-// DemandFactor times the size of a message covers the buffers in which it arrives, the message and the decoded arguments.
-const DemandFactor = 3

@@ -1,7 +1,6 @@
 package memlimit
 
 import (
-	"io/fs"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -9,129 +8,130 @@ import (
 	"time"
 )
 
-// A Gauge tracks the headroom of a process that has a hard limit. It samples when work arrives, so it costs an idle process
-// nothing. It is safe for concurrent use.
+const (
+	// samplesPerUnused is the number of samples while the memory that is certainly unused gets allocated. A sample takes a
+	// few microseconds.
+	samplesPerUnused = 64
+
+	// refreshInterval is how often a busy process reads its limits again, because workers grow and containers can be resized.
+	refreshInterval = 200 * time.Millisecond
+
+	// recountInterval is the age from which [Gauge.Recount] distrusts the latest garbage collection.
+	recountInterval = time.Second
+)
+
+// A Gauge measures how much memory a process with a hard limit has left. It samples when work arrives, so it costs an idle
+// process nothing. It is safe for concurrent use, and none of its methods but Close waits.
 //
 // A Gauge changes no setting of the runtime. But if those settings would let garbage exceed the limit, it starts a
-// collection shortly before that.
+// collection in the background before that.
 type Gauge struct {
-	root   fs.FS
-	demand func() int64
-
-	sampledDemand        atomic.Int64 // the demand at the latest sample
-	near, critical, free atomic.Int64 // the latest Headroom
-	collection           atomic.Int32 // the latest urgency
-	interval             atomic.Int64 // the average number of bytes between samples; always positive
+	find      func() Allowance
+	footprint func() int64
+	latest    atomic.Pointer[Reading]
 
 	background sync.WaitGroup
 
-	mu        sync.Mutex
-	allowance Allowance
-	estimator estimator
-	refreshed time.Time // when the limits were last read
-	closed    bool
+	mu         sync.Mutex
+	allowance  Allowance
+	estimator  estimator
+	refreshed  time.Time // when the limits were last read
+	refreshing bool
+	closed     bool
 
-	// Each channel is nil unless its background task is running, and is closed when the task ends.
-	collecting, refreshing chan struct{}
+	collection chan struct{} // closed when the latest collection that the gauge has started is complete
+	nextCycle  int64         // the number of collections from which the gauge may start another
 }
 
-const (
-	// samplesPerSlack is the number of samples within the memory that is certainly free, and samplesPerLimit is the greatest
-	// number within all available memory. A sample takes a few microseconds.
-	samplesPerSlack = 32
-	samplesPerLimit = 1024
-
-	refreshInterval = 200 * time.Millisecond
-
-	largeAllocation = 64 << 10
-)
-
-// NewGauge returns a gauge for the result of [Find]. demand returns a generous guess at the memory of the running requests.
-// The caller must close the gauge.
-func NewGauge(root fs.FS, a Allowance, demand func() int64) *Gauge {
-	g := &Gauge{root: root, demand: demand, allowance: a, refreshed: time.Now()}
-	g.sample()
+// NewGauge returns a gauge, which the caller must close. It returns nil if find, which is called from time to time, finds
+// no limit. footprint returns the memory that the running requests account for.
+func NewGauge(find func() Allowance, footprint func() int64) *Gauge {
+	a := find()
+	if a.Limit == 0 {
+		return nil
+	}
+	g := &Gauge{find: find, footprint: footprint, allowance: a, refreshed: time.Now()}
+	g.sample(0)
 	return g
 }
 
-// Headroom returns the latest estimate, less the growth of the demand since then. Under overload, a sample can wait long for
-// a processor, so the estimate alone would be stale when it matters most. demand may be inexact.
-func (g *Gauge) Headroom(demand int64) Headroom {
-	growth := max(demand-g.sampledDemand.Load(), 0)
-	return Headroom{g.near.Load() - growth, g.critical.Load() - growth, g.free.Load() - growth}
+// Read returns the latest reading, less the growth of the footprint since then. footprint may be too high.
+//
+// size announces an allocation. Read measures again with a probability that grows with size, because a counter would be
+// written by all processors. The caller must hold no lock that the gauge's footprint function takes.
+func (g *Gauge) Read(footprint, size int64) Reading {
+	r := g.latest.Load()
+	if rand.Int64N(max(r.Unused, r.Negligible())/samplesPerUnused+1) < size {
+		return g.Measure()
+	}
+	return r.at(footprint)
 }
 
-// Notice announces that about size bytes are being allocated or freed, and may update the estimate. It samples at random,
-// because a counter would be written by all processors. The caller must hold no lock that the demand function takes.
-func (g *Gauge) Notice(size int64) {
-	if rand.Int64N(g.interval.Load()) < size {
-		g.sample()
-	}
-}
-
-// AwaitCollection waits for the running collection if there is too much garbage to allocate size bytes. Busy goroutines
-// would otherwise outrun the collection, because the runtime sees no need to slow them down. The caller must hold no lock.
-func (g *Gauge) AwaitCollection(size int64) {
-	threshold := atOnce
-	if size >= largeAllocation {
-		threshold = beforeLarge
-	}
-	if urgency(g.collection.Load()) < threshold {
-		return
-	}
-	g.mu.Lock()
-	done := g.collecting
-	g.mu.Unlock()
-	if done != nil {
-		<-done
-	}
-}
-
-// sample updates the estimate, and starts the background tasks that are due.
-func (g *Gauge) sample() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := sample{demand: g.demand(), runtimeStats: readRuntime(), at: time.Now()}
-	a := g.estimator.assess(g.allowance, now)
-	g.near.Store(a.Near)
-	g.critical.Store(a.Critical)
-	g.free.Store(a.Free)
-	g.collection.Store(int32(a.collection))
-	g.sampledDemand.Store(now.demand)
-	g.interval.Store(max(a.slack/samplesPerSlack, g.allowance.Basis()/samplesPerLimit, 1))
-	if a.collection >= soon {
-		g.start(&g.collecting, runtime.GC)
-	}
-	if now.at.Sub(g.refreshed) >= refreshInterval {
-		g.refreshed = now.at
-		g.start(&g.refreshing, g.refresh)
-	}
-}
-
-// start runs a task in the background, unless it is running already. The caller holds mu.
-func (g *Gauge) start(running *chan struct{}, task func()) {
-	if g.closed || *running != nil {
-		return
-	}
-	done := make(chan struct{})
-	*running = done
-	g.background.Go(func() {
-		defer close(done)
-		task()
-		g.mu.Lock()
-		*running = nil
+// Measure is like Read, but always measures. If another goroutine is doing so, Measure does not wait for it: goroutines
+// that queue here with a result in hand would let all others allocate theirs.
+func (g *Gauge) Measure() Reading {
+	footprint := g.footprint()
+	if g.mu.TryLock() {
+		g.sample(footprint)
 		g.mu.Unlock()
-		g.sample()
+	}
+	return g.latest.Load().at(footprint)
+}
+
+// Recount starts a garbage collection unless there has just been one. Only a collection shows that the application has
+// dropped data, and a process that rejects its work may allocate too little to cause one.
+func (g *Gauge) Recount() {
+	if !g.mu.TryLock() {
+		return
+	}
+	defer g.mu.Unlock()
+	if time.Since(g.estimator.collectedAt) >= recountInterval {
+		g.collect()
+	}
+}
+
+// sample updates the reading, and starts the background tasks that are due. The caller holds mu.
+func (g *Gauge) sample(footprint int64) {
+	now := sample{footprint: footprint, runtimeStats: readRuntime(), at: time.Now()}
+	r, collect := g.estimator.read(g.allowance, now)
+	if collect {
+		g.collect()
+		if r.Unused < r.Free/4+2*r.Negligible() { // until then, work goes on beside the collection
+			r.Collection = g.collection
+		}
+	}
+	g.latest.Store(&r)
+	if now.at.Sub(g.refreshed) >= refreshInterval && !g.refreshing && !g.closed {
+		g.refreshing = true
+		g.background.Go(g.refresh)
+	}
+}
+
+// collect starts a collection, unless the gauge has started one since the latest has ended. The caller holds mu.
+func (g *Gauge) collect() {
+	cycles := g.estimator.previous.cycles
+	if g.closed || cycles < g.nextCycle {
+		return
+	}
+	g.nextCycle = cycles + 1
+	done := make(chan struct{})
+	g.collection = done
+	g.background.Go(func() {
+		runtime.GC()
+		close(done)
 	})
 }
 
-// refresh reads the limits again, because workers grow and containers can be resized.
+// refresh reads the limits again.
 func (g *Gauge) refresh() {
-	if a := Find(g.root); a.Limit > 0 { // reading fails while the process has no free file descriptor
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.allowance = a
+	a := g.find()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if a.Limit > 0 { // reading fails while the process has no free file descriptor
+		g.allowance = a.after(g.allowance)
 	}
+	g.refreshed = time.Now()
+	g.refreshing = false
 }
 
 // Close waits for the background tasks, and prevents further ones.

@@ -1,10 +1,12 @@
-// Package memlimit finds the hard memory limits of a process, and estimates how much more memory it can use.
+// Package memlimit finds the hard memory limits of a process, and measures how much more memory it can use.
 //
 // A hard limit is one at which the process dies: that of its cgroup, of a parent of that group, or a ulimit. They are
-// read from /proc and /sys, so only Linux has any. GOMEMLIMIT is not one, because the runtime may exceed it.
+// read from /proc and /sys, so on other systems the user must name the limit. GOMEMLIMIT is not one, because the
+// runtime may exceed it.
 package memlimit
 
 import (
+	"cmp"
 	"io/fs"
 	"path"
 	"slices"
@@ -89,15 +91,27 @@ func Ulimits(root fs.FS, pid string) (limits []Limit) {
 type Allowance struct {
 	Limit int64
 
-	// Available is Limit without the memory that the runtime does not manage, such as that of workers, of C code and of
-	// thread stacks.
+	// Available is how much memory the runtime may have. That is Limit without the memory that the runtime does not manage,
+	// such as that of workers, of C code and of thread stacks. It exceeds Limit if the process has allocated pages that it
+	// has never touched, because those take no memory.
 	Available int64
 
 	Virtual bool // see Limit
+
+	latest int64 // Available, by the latest reading alone; see after
 }
 
-// Find returns the current allowance. root is the root of the file system.
-func Find(root fs.FS) Allowance {
+// Find returns the current allowance. root is the root of the file system. A positive setting replaces the limits that the
+// system reports, and a negative one means that there is no limit.
+func Find(root fs.FS, setting int64) Allowance {
+	switch {
+	case setting < 0:
+		return Allowance{}
+	case setting > 0:
+		now := readRuntime()
+		used := cmp.Or(ReadNumber(root, "proc/self/status", "RssAnon:")<<10, now.resident) // only Linux has the file
+		return tightest([]Limit{{Max: min(setting, unlimited), Used: used}}, now)
+	}
 	return tightest(append(Cgroups(root), Ulimits(root, "self")...), readRuntime())
 }
 
@@ -106,24 +120,38 @@ const threadReserve = 32 << 20
 
 func tightest(limits []Limit, now runtimeStats) (least Allowance) {
 	for _, l := range limits {
-		available := l.Max - max(l.Used-now.resident, 0)
-		if l.Virtual {
+		available := l.Max - l.Used + now.resident
+		switch {
+		case l.Virtual:
 			available = l.Max - max(l.Used-now.mapped, 0) - min(threadReserve, l.Max/16)
+		case l.Used == 0: // the system does not report its usage
+			available = l.Max
 		}
 		if least.Limit == 0 || available < least.Available {
-			least = Allowance{l.Max, available, l.Virtual}
+			least = Allowance{Limit: l.Max, Available: available, Virtual: l.Virtual, latest: available}
 		}
 	}
 	return least
 }
 
-// Basis returns the memory on which to base levels and settings. If other processes fill a cgroup, this one cannot help
-// by shrinking to nothing, so the result is then at least a quarter of the limit.
-func (a Allowance) Basis() int64 {
+// after returns a without the untouched pages that the previous allowance did not have. New buffers are untouched only for
+// a moment.
+func (a Allowance) after(previous Allowance) Allowance {
+	a.Available = min(a.Available, max(previous.latest, a.Limit))
+	return a
+}
+
+// softLimitPercent is the percentage of the available memory that garbage should not exceed.
+const softLimitPercent = 85
+
+// SoftLimit returns a suitable GOMEMLIMIT in bytes, or 0 if there is no hard limit. If other processes fill a cgroup, this
+// one cannot help by shrinking to nothing, so the result has a floor.
+func (a Allowance) SoftLimit() int64 {
+	floor := a.Limit / 4
 	if a.Virtual {
-		return max(a.Available, a.Limit/64)
+		floor = a.Limit / 64
 	}
-	return max(a.Available, a.Limit/4)
+	return min(max(a.Available, floor), a.Limit) / 100 * softLimitPercent
 }
 
 // ReadNumber returns the number that follows a prefix on a line of a file, or 0.

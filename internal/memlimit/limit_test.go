@@ -14,10 +14,11 @@ func TestTightestLimit(t *testing.T) {
 		files            files
 		limit, available int64 // in MiB
 	}{
-		"no files":     {nil, 0, 0},
-		"no limit":     {files{"proc/self/cgroup": "0::/a\n", v2 + "a/memory.max": "max\n", "proc/self/limits": "Max data size  unlimited  unlimited  bytes\n"}, 0, 0},
-		"no limit, v1": {files{"proc/self/cgroup": "4:memory:/\n", v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, 0, 0},
-		"a container":  {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 1048576\nfile " + half}, 1024, 1024},
+		"no files":        {nil, 0, 0},
+		"no limit":        {files{"proc/self/cgroup": "0::/a\n", v2 + "a/memory.max": "max\n", "proc/self/limits": "Max data size  unlimited  unlimited  bytes\n"}, 0, 0},
+		"no limit, v1":    {files{"proc/self/cgroup": "4:memory:/\n", v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, 0, 0},
+		"a container":     {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 10485760\nfile " + half}, 1024, 1024},
+		"untouched pages": {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 1048576\n"}, 1024, 1033},
 		"a tighter parent": {
 			files{"proc/self/cgroup": "0::/a/b/c:d\n", v2 + "a/b/c:d/memory.max": gib, v2 + "a/b/memory.max": "max\n", v2 + "a/memory.max": half}, 512, 512,
 		},
@@ -40,6 +41,44 @@ func TestTightestLimit(t *testing.T) {
 		got := tightest(append(Cgroups(root), Ulimits(root, "self")...), runtimeStats{mapped: 20 * mib, resident: 10 * mib})
 		if got.Limit != test.limit*mib || got.Available != test.available*mib {
 			t.Errorf("%s: got %d of %d MiB, want %d of %d", name, got.Available/mib, got.Limit/mib, test.available, test.limit)
+		}
+	}
+}
+
+func TestSettingReplacesTheLimit(t *testing.T) {
+	container := fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "sys/fs/cgroup/memory.max": {Data: []byte("1073741824\n")}}
+	for setting, want := range map[int64]int64{0: 1024 * mib, 4096 * mib: 4096 * mib, 64 * mib: 64 * mib, -1: 0} {
+		if got := Find(container, setting); got.Limit != want || got.Available != want {
+			t.Errorf("setting %d: got %d of %d bytes, want all of %d", setting, got.Available, got.Limit, want)
+		}
+	}
+	const tib = 1 << 40
+	withLibrary := fstest.MapFS{"proc/self/status": {Data: []byte("RssAnon:\t 1073741824 kB\n")}}
+	if got := Find(withLibrary, 3*tib).Available; got/tib != 2 {
+		t.Errorf("got %d available bytes, want 2 TiB and the memory of the runtime", got)
+	}
+}
+
+func TestUntouchedPagesMustLast(t *testing.T) {
+	allowance := func(available int64) Allowance { return Allowance{Limit: 100, Available: available, latest: available} }
+	a := allowance(90)
+	for i, step := range []struct{ found, want int64 }{{95, 95}, {150, 100}, {140, 140}, {180, 140}, {80, 80}} {
+		if a = allowance(step.found).after(a); a.Available != step.want {
+			t.Errorf("step %d: got %d available bytes, want %d", i, a.Available, step.want)
+		}
+	}
+}
+
+func TestSoftLimit(t *testing.T) {
+	for a, want := range map[Allowance]int64{
+		{}:                               0,
+		{Limit: 64000, Available: 60000}: 51000,
+		{Limit: 64000, Available: 90000}: 54400,
+		{Limit: 64000, Available: 100}:   13600,
+		{Limit: 64000, Available: 100, Virtual: true}: 850,
+	} {
+		if got := a.SoftLimit(); got != want {
+			t.Errorf("%+v: got %d, want %d", a, got, want)
 		}
 	}
 }

@@ -26,7 +26,8 @@ func (s *State) ReportRejection(ctx context.Context, event hook.Event, reason st
 	beforeCall := event.Request == "" && event.Function == ""
 	malformed := event.Function == "" && !rpcerr.IsLoadLimit(limit) && e.Code != rpcerr.Unavailable
 	full := event.Function != "" && rpcerr.IsLoadLimit(limit) // a retry may hide that from Failures
-	if (beforeCall || malformed || full) && s.Reached(Serving) {
+	recorded := e.LacksMemory()                               // admission has done that, with its figures
+	if (beforeCall || malformed || full) && !recorded && s.Reached(Serving) {
 		cause := e.Message
 		if event.Err != nil {
 			cause = event.Err.Error()

@@ -15,8 +15,9 @@ const (
 	Retries
 	Hedges
 	Recomputations
-	Fallbacks     // failed optional commands
-	MissingShards // shards that a wildcard fan-out could not call
+	Fallbacks        // failed optional commands
+	MissingShards    // shards that a wildcard fan-out could not call
+	MemoryRejections // requests, connections and results that did not fit the hard memory limit
 	Reconnects
 	GossipBytesIn
 	GossipBytesOut

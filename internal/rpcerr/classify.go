@@ -42,6 +42,14 @@ func IsLoadLimit(limit string) bool {
 	}, limit)
 }
 
+// ReasonMemory is the detail "reason" of work that a node has rejected because its process is near its memory limit.
+const ReasonMemory = "memory"
+
+// LacksMemory reports whether e has that reason.
+func (e *Error) LacksMemory() bool {
+	return e.Code == ResourceExhausted && e.Details[DetailReason] == ReasonMemory
+}
+
 // NamesQueue reports whether an error's details name the concurrency limit of a function that has a queue. Without one, its
 // owner has asked for calls to fail instead of waiting.
 func NamesQueue(details map[string]any) bool {

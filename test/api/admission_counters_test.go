@@ -16,7 +16,7 @@ import (
 // package must then be zero. So a new counter is checked without a change here, and only a new setting needs an entry.
 var notCounters = []string{
 	// Settings and identifiers.
-	"Controller.hard", "Quota.Key", "Quota.maxResults", "Semaphore.limit", "Semaphore.maxQueued", "Queue.slots",
+	"hardLimit.gauge", "Quota.Key", "Quota.maxResults", "Semaphore.limit", "Semaphore.maxQueued", "Queue.slots",
 	"account.key",
 
 	// What is kept for later requests.
@@ -25,7 +25,6 @@ var notCounters = []string{
 	// Statistics and sequence numbers.
 	"resultBudget.sizes", "account.forecast", "account.round",
 	"Queue.service", "Queue.arrivals", "Queue.untilProbe", "callers.untilDecay", "caller.cancelScore",
-	"StreamPacer.itemSize", "StreamPacer.halvings", "pacerRound.started", "pacerRound.produced",
 }
 
 var admissionPackage = reflect.TypeFor[admission.Controller]().PkgPath()

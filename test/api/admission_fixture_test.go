@@ -17,9 +17,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/link"
-	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -55,17 +53,6 @@ type releaseRig struct {
 	connections []net.Conn // of the callers
 }
 
-// ampleGauge reports so much headroom that no rule for a hard memory limit delays or rejects anything.
-type ampleGauge struct{}
-
-func (ampleGauge) Notice(int64) {}
-
-func (ampleGauge) AwaitCollection(int64) {}
-
-func (ampleGauge) Headroom(int64) memlimit.Headroom {
-	return memlimit.Headroom{Near: 1 << 40, Critical: 1 << 40, Free: 1 << 40}
-}
-
 // newReleaseRig must be called in a synctest bubble. Some counters move only if hardLimit is set.
 func newReleaseRig(t *testing.T, hardLimit bool, opts ...mpregtest.Option) *releaseRig {
 	t.Helper()
@@ -77,14 +64,14 @@ func newReleaseRig(t *testing.T, hardLimit bool, opts ...mpregtest.Option) *rele
 		mpregtest.Config(func(_ int, cfg *mpreg.Config) {
 			cfg.KeepBytes = 1 << 10
 			cfg.MaxInFlight = 32
+			if hardLimit {
+				cfg.MemoryLimitBytes = 1 << 40
+			}
 		}),
 		mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithLogger(slog.New(slog.DiscardHandler))}
 		}),
 		mpregtest.Setup(func(node int, s *mpreg.Server) error {
-			if hardLimit {
-				controllerOf(s).SetHardLimit(ampleGauge{}, config.BudgetsFor(1<<40, config.Config{}))
-			}
 			r.register(node, s)
 			return nil
 		}),

@@ -26,6 +26,13 @@ func limitInFlightBytes(c *cell) {
 	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 20<<10))
 }
 
+// limitMemory gives a node less memory than its process uses already.
+func limitMemory(c *cell) {
+	c.ownCluster(mpreg.Config{MemoryLimitBytes: 1 << 20, MaxLinks: 100})
+	wantRoomForOne(c, "in_flight_bytes", "")
+	c.wantJSON(c.entry.Status().MemoryRejections > 0, true)
+}
+
 // wantRoomForOne checks that the entry node runs only one request with this payload at a time.
 func wantRoomForOne(c *cell, limit, payload string) {
 	first, second := c.newProbe(), c.newProbe()

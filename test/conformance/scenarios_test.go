@@ -59,6 +59,7 @@ var scenarios = []scenario{
 
 	{"limits/in-flight", limitInFlight, "`MaxInFlight` rejects excess requests other than monitoring calls, and the node reports that symptom, until a slot is free."},
 	{"limits/in-flight-bytes", limitInFlightBytes, "`MaxInFlightBytes` rejects requests by size."},
+	{"limits/memory", limitMemory, "A node rejects requests that do not fit `MemoryLimitBytes`."},
 	{"limits/concurrent", limitConcurrent, "`MaxConcurrent` queues four calls per slot and rejects the rest."},
 	{"limits/concurrent-timeout", limitConcurrentAfterTimeout, "A call that has timed out keeps its slot until its function returns."},
 	{"limits/request-size", limitRequestSize, "A request above `MaxMessageBytes` is not executed."},

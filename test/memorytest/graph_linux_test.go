@@ -82,7 +82,7 @@ func sendWideGraph(t *testing.T, way, url, entry string) {
 
 // serveGraphs runs a node until SIGTERM. It is the gateway if it has a peer.
 func serveGraphs(peers []string) error {
-	debug.SetMemoryLimit(memlimit.Find(os.DirFS("/")).SoftLimit()) // as mpreg serve does
+	debug.SetMemoryLimit(memlimit.Find(os.DirFS("/"), 0).SoftLimit()) // as mpreg serve does
 	cfg, err := mpreg.ConfigFromEnv()
 	if err != nil {
 		return err

@@ -160,7 +160,7 @@ func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	}
 	r, ok := b.job.Admission.TryReserveResult(payer, cmd.Function)
 	b.hold(cmd, r)
-	return ok
+	return ok && r.HasRoom()
 }
 
 // Reserve waits for the budget that TryReserve or TryStart could not get. It fails if ctx is done, or if the call is
@@ -175,6 +175,7 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 	if !ready {
 		b.job.Waits.Wait(ctx, Until{Event: r.Granted()})
 	}
+	r.AwaitRoom(ctx)
 	if ctx.Err() != nil {
 		r.Release()
 		return rpcerr.FromContext(ctx, rpcerr.ExecutedNo)
@@ -187,7 +188,7 @@ func (b *Budget) Reserve(ctx context.Context, cmd *wire.Command) *rpcerr.Error {
 // limit since it reserved, and the reservation may have expired or proved too small meanwhile. TryStart then tries to
 // reserve again. If it reports false, the caller must wait with Reserve.
 func (b *Budget) TryStart(cmd *wire.Command) bool {
-	if b.handBackSize(cmd) > 0 {
+	if b.handBackSize(cmd) > 0 || !b.HasRoom(cmd) {
 		return false
 	}
 	if b.reservation(cmd).TryStart() {
@@ -239,10 +240,9 @@ func (b *Budget) reservation(cmd *wire.Command) *admission.Reservation {
 	return b.reservations[cmd]
 }
 
-// BeginEncoding is [admission.Controller.BeginEncoding] for the result of cmd.
-func (b *Budget) BeginEncoding(cmd *wire.Command, size int64) *rpcerr.Error {
-	return b.job.Admission.BeginEncoding(size, b.reservation(cmd), !b.partOfGraph())
-}
+// HasRoom reports whether the process has the memory to start cmd; see [admission.Reservation.HasRoom]. If not, the
+// caller must wait with Reserve.
+func (b *Budget) HasRoom(cmd *wire.Command) bool { return b.reservation(cmd).HasRoom() }
 
 // Record records the size and duration of cmd's result, so that later reservations expect a similar result. It ignores
 // streams and leased results, for which v does not hold the data.

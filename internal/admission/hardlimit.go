@@ -1,0 +1,197 @@
+package admission
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"github.com/mpreg/mpreg/internal/memlimit"
+	"github.com/mpreg/mpreg/internal/observe"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// This file has the rule that keeps a process below its hard memory limit: work may take memory if the process, as
+// measured, has that much free besides a margin. [Controller.fits] is the rule. The rest of this file applies it to what
+// arrives at a node, and hardlimit_running.go applies it to the calls that have been admitted.
+
+const (
+	// requestOverhead is the memory of a request without its message, and that of a connection.
+	requestOverhead = 32 << 10
+
+	// A message or a result is in memory twice: encoded, and as a Go value.
+	copies = 2
+
+	// The margin is a third of the node's load, and at most a fifth of the available memory.
+	marginDivisor    = 3
+	maxMarginDivisor = 5
+)
+
+// A Gauge measures the memory of the process; see [memlimit.Gauge].
+type Gauge interface {
+	Read(footprint, size int64) memlimit.Reading
+	Measure() memlimit.Reading
+	Recount()
+}
+
+// ExplicitSettings says which limits the user has set. Each of those stays in force however little memory is free.
+type ExplicitSettings struct{ MaxInFlight, MaxInFlightBytes, MaxLinks, LeaseMemoryBytes bool }
+
+// A hardLimit is the state of a controller whose process has a hard memory limit.
+type hardLimit struct {
+	gauge    Gauge
+	explicit ExplicitSettings
+
+	copying   atomic.Int64 // the bytes of values that are being encoded or decoded; see BeginCopy
+	resumed   atomic.Int64 // the memory of the calls that have just ended their wait; see AwaitRoom
+	unread    atomic.Int64 // the bytes of large results that clients have yet to read
+	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
+}
+
+// SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.
+func (c *Controller) SetHardLimit(gauge Gauge, explicit ExplicitSettings) {
+	c.hard = &hardLimit{gauge: gauge, explicit: explicit}
+}
+
+// limitsBytes reports whether the hard limit applies to the bytes of requests and results.
+func (c *Controller) limitsBytes() bool { return c.hard != nil && !c.hard.explicit.MaxInFlightBytes }
+
+// Footprint returns the memory that the node's work accounts for. It requires a hard limit.
+func (c *Controller) Footprint() int64 {
+	c.makeCountsExact()
+	return c.footprint()
+}
+
+// footprint is like Footprint, but takes no lock, and so may be too high. An unread result has only its encoding left.
+func (c *Controller) footprint() int64 { return c.load(ExplicitSettings{}) - c.hard.unread.Load() }
+
+// load returns the memory that the node's work takes at its peak, without the parts for which omitted has a setting.
+func (c *Controller) load(omitted ExplicitSettings) (size int64) {
+	if !omitted.MaxInFlight {
+		size += requestOverhead * c.running.Load()
+	}
+	if !omitted.MaxInFlightBytes {
+		size += copies * (c.bytes.Load() + c.hard.copying.Load() + c.hard.uncharged.Load())
+	}
+	return size
+}
+
+// A claim asks for memory.
+type claim struct {
+	size    int64 // the bytes that will be allocated now
+	pending int64 // the bytes that will follow, and must fit too
+	held    int64 // what the claimant holds outside of the node's load
+
+	// priority lets a claim use a quarter of the margin. A burst of new work then neither fails the calls that are running, nor
+	// locks out the clients that ask for little.
+	priority bool
+}
+
+// fits reports whether the process has room for a claim once its garbage is collected, and returns the reading that says so.
+// The caller does not hold mu.
+func (c *Controller) fits(cl claim) (bool, memlimit.Reading) {
+	r := c.hard.gauge.Read(c.footprint(), cl.size)
+	if c.fitsReading(cl, r) && r.Collection == nil {
+		return true, r
+	}
+	r = c.hard.gauge.Measure() // an old reading is no reason to reject or delay work
+	return c.fitsReading(cl, r), r
+}
+
+// fitsReading is fits for one reading.
+//
+// The margin is for what no reading shows yet: garbage, and the allocations of running functions. It grows with the node's
+// load, because a guest can answer only for its own work. The host's data is just memory that is not free.
+func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
+	if c.load(c.hard.explicit)+cl.held < r.Negligible() {
+		return true // rejecting so little could not save the process
+	}
+	margin := min((c.load(ExplicitSettings{})+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
+	if cl.priority {
+		margin -= margin / 4
+	}
+	return cl.size+cl.pending+c.hard.copying.Load()+margin <= r.Free
+}
+
+// checkArrival returns an error if a new request has no room to grow by more bytes. It holds received bytes already. If
+// the caller rejects the request with that error, it must pass the error to report.
+func (c *Controller) checkArrival(quota *Quota, received, more int64) *rpcerr.Error {
+	if c.hard == nil {
+		return nil
+	}
+	heldByClient := received
+	if quota != nil {
+		heldByClient = quota.bytes.Load()
+	}
+	light := heldByClient+more <= requestOverhead
+	cl := claim{size: requestOverhead + more, priority: light}
+	if !light {
+		cl.pending = received + c.buffered.Load() // all that is arriving has yet to be joined into messages
+	}
+	ok, r := c.fits(cl)
+	// A read loop cannot wait for a collection, so a large message must fit beside the garbage.
+	inGarbage := r.Collection != nil && received+more > requestOverhead && cl.pending+r.Negligible() > r.Unused
+	if ok && !inGarbage {
+		return nil
+	}
+	return c.memoryError("in_flight_bytes", rpcerr.ExecutedNo)
+}
+
+// CheckLink returns an error if the process has no memory for a client's connection besides the open ones. The caller
+// must hold no lock.
+func (c *Controller) CheckLink(open int) *rpcerr.Error {
+	if c.hard == nil || c.hard.explicit.MaxLinks {
+		return nil
+	}
+	if ok, _ := c.fits(claim{size: requestOverhead, held: int64(open) * requestOverhead}); ok {
+		return nil
+	}
+	return c.report(c.memoryError("links", rpcerr.ExecutedNo))
+}
+
+// MayKeepLeases reports whether intermediate results of size bytes in total may be in memory. They can go to disk
+// instead, so they leave as much free as they take.
+func (c *Controller) MayKeepLeases(size int64) bool {
+	if c.hard == nil || c.hard.explicit.LeaseMemoryBytes {
+		return true
+	}
+	ok, _ := c.fits(claim{size: size, held: size})
+	return ok
+}
+
+// mayAddOptional is the same rule for size more bytes that only improve throughput.
+func (c *Controller) mayAddOptional(size int64) bool {
+	if !c.limitsBytes() {
+		return true
+	}
+	ok, _ := c.fits(claim{size: size, pending: c.bytes.Load()})
+	return ok
+}
+
+// memoryError returns the error for work that does not fit. It names the limit that callers know how to retry.
+func (c *Controller) memoryError(limit string, executed rpcerr.Executed) *rpcerr.Error {
+	message := "the node's process is too near its memory limit for more work; retry later, or give it more memory"
+	if executed == rpcerr.ExecutedYes {
+		message = "the function has run, but the node's process is too near its memory limit to send the result; " +
+			"limit the function with MaxConcurrent, or give the process more memory"
+	}
+	e := rpcerr.LimitError(limit, c.hard.gauge.Read(0, 0).Limit, executed, "%s", message)
+	return e.WithDetail(rpcerr.DetailReason, rpcerr.ReasonMemory)
+}
+
+// report tells the operator about a rejection if that is for lack of memory, and returns it. The caller must hold no lock,
+// because report logs.
+func (c *Controller) report(e *rpcerr.Error) *rpcerr.Error {
+	if !e.LacksMemory() {
+		return e
+	}
+	c.hard.gauge.Recount()
+	footprint := c.footprint()
+	r := c.hard.gauge.Read(footprint, 0)
+	cause := fmt.Sprintf("%d MiB of the memory limit of %d MiB are free, and calls take about %d MiB", max(r.Free, 0)>>20, r.Limit>>20, footprint>>20)
+	c.node.Refusals.Add(observe.Refusal{Reason: rpcerr.ReasonMemory, Cause: cause, OwnFault: true})
+	c.node.Counters.Add(observe.MemoryRejections, 1)
+	const message = "rejecting work near the memory limit; give the process more memory, or set MPREG_MEMORY_LIMIT_BYTES if the limit is wrong"
+	if c.node.LogThrottle.Allow(message) {
+		c.node.Log.Warn(message, "limit_bytes", r.Limit, "available_bytes", r.Available, "free_bytes", r.Free, "calls_bytes", footprint)
+	}
+	return e
+}

@@ -1,0 +1,150 @@
+package admission
+
+import (
+	"context"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// This file applies the rule of hardlimit.go to the calls that have been admitted. The size of a result or stream item is
+// known only after its function has run, so one that does not fit fails its call. Otherwise it would kill the process with
+// all of its calls.
+
+// pollInterval is how often a waiting call measures the memory again. Nothing announces that memory has become free.
+const pollInterval = 25 * time.Millisecond
+
+// HasRoom reports whether the call of r may start now. If not, it must wait with AwaitRoom.
+func (r *Reservation) HasRoom() bool {
+	return r.largeResult() == 0 || len(r.account.quota.turn) == 0 && r.account.hasRoom()
+}
+
+// largeResult returns the size of the large results that the function of r has had, or 0 if no hard limit applies to them.
+func (r *Reservation) largeResult() int64 {
+	if r == nil || !r.account.controller.limitsBytes() {
+		return 0
+	}
+	known, _ := r.account.controller.results.sizes.get(r.account.key.function)
+	return known.size
+}
+
+// hasRoom reports whether another call with a large result may start. It waits while the process has no room for new work,
+// but only for memory that will soon be free: garbage, values that are being copied, and results that its own client has yet
+// to read. Waiting for anything else could deadlock, or let one client stall the others.
+func (a *account) hasRoom() bool {
+	hard := a.controller.hard
+	ok, r := a.controller.fits(claim{size: requestOverhead, pending: hard.resumed.Load()})
+	return r.Collection == nil && (ok || a.quota.unread.Load()+hard.copying.Load()+hard.resumed.Load() == 0)
+}
+
+// AwaitRoom waits until the call of r may start, or ctx is done. A client's calls leave in the order of their arrival.
+func (r *Reservation) AwaitRoom(ctx context.Context) {
+	if r.HasRoom() {
+		return
+	}
+	a := r.account
+	select {
+	case a.quota.turn <- struct{}{}:
+		defer func() { <-a.quota.turn }()
+	case <-ctx.Done():
+		return
+	}
+	for !a.hasRoom() {
+		a.controller.hard.gauge.Recount()
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return
+		}
+	}
+	// The call takes its memory only when it runs. Until then it must count, or the first free byte would start all that wait.
+	size := copies * r.largeResult()
+	resumed := &a.controller.hard.resumed
+	resumed.Add(size)
+	time.AfterFunc(pollInterval, func() { resumed.Add(-size) })
+}
+
+// limitsValue reports whether the hard limit applies to a value of size bytes. requestOverhead covers a small one.
+func (c *Controller) limitsValue(size int64) bool { return c.limitsBytes() && c.IsLargeResult(size) }
+
+// checkRunning returns an error if a call that has been admitted has no room for size more bytes, and otherwise
+// [memlimit.Reading.Collection]. A request that has the node to itself always passes, because it could otherwise never be
+// served. The caller must hold no lock.
+func (c *Controller) checkRunning(size int64, executed rpcerr.Executed) (collected <-chan struct{}, _ error) {
+	ok, r := c.fits(claim{size: size, priority: true})
+	if ok || c.Running() <= 1 {
+		return r.Collection, nil
+	}
+	return nil, c.report(c.memoryError("in_flight_bytes", executed))
+}
+
+// CheckValue returns an error if a call has no room to keep an input, result or item of size bytes.
+func (c *Controller) CheckValue(size int64, executed rpcerr.Executed) (err error) {
+	if c.limitsValue(size) {
+		_, err = c.checkRunning(size, executed)
+	}
+	return err
+}
+
+// BeginCopy is like CheckValue for a value that will be encoded or decoded, which doubles its memory. If garbage is in the
+// way, BeginCopy calls beforeWait and waits for the collection. Unless it fails, the caller must call EndCopy afterwards.
+func (c *Controller) BeginCopy(size int64, executed rpcerr.Executed, beforeWait func()) error {
+	if !c.limitsValue(size) {
+		return nil
+	}
+	collected, err := c.checkRunning(size, executed)
+	if err != nil {
+		return err
+	}
+	c.hard.copying.Add(size) // before the wait, or the values that wait would pile up unseen
+	if collected != nil {
+		beforeWait()
+		<-collected
+	}
+	return nil
+}
+
+// EndCopy undoes BeginCopy.
+func (c *Controller) EndCopy(size int64) {
+	if c.limitsValue(size) {
+		c.hard.copying.Add(-size)
+	}
+}
+
+// AddUncharged adjusts the bytes of items that the node holds for a reader without charging them to MaxInFlightBytes.
+func (c *Controller) AddUncharged(size int64) {
+	if c.hard != nil {
+		c.hard.uncharged.Add(size)
+	}
+}
+
+// A Download accounts for a large result or stream item that is arriving from another node. It counts toward no setting,
+// only toward a hard limit. It is not safe for concurrent use.
+type Download struct {
+	controller *Controller
+	size       int64
+}
+
+// NewDownload returns an empty download, which the caller must release. ok is false if no hard limit applies to it.
+func (c *Controller) NewDownload() (_ *Download, ok bool) {
+	if !c.limitsBytes() {
+		return nil, false
+	}
+	return &Download{controller: c}, true
+}
+
+// Grow counts n more bytes. It fails with an *rpcerr.Error if the process has no room for them.
+func (d *Download) Grow(n int64) error {
+	if _, err := d.controller.checkRunning(n, rpcerr.ExecutedYes); err != nil {
+		return err
+	}
+	d.size += n
+	d.controller.AddUncharged(n)
+	return nil
+}
+
+// Release frees the download's bytes. It is idempotent.
+func (d *Download) Release() {
+	d.controller.AddUncharged(-d.size)
+	d.size = 0
+}

@@ -1,0 +1,134 @@
+package mpreg_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// tinyLimit is less memory than any process uses, so a node has room for only one request.
+const tinyLimit = 1 << 20
+
+// An opaque value has a size that is known only once it is encoded.
+type opaque struct{ size int }
+
+func (o opaque) MarshalText() ([]byte, error) { return []byte(strings.Repeat("x", o.size)), nil }
+
+func (*opaque) UnmarshalText([]byte) error { return nil }
+
+// An unencodable value fails a call that encodes it with another error than resource_exhausted.
+type unencodable struct {
+	Text  string
+	Fails failsToEncode
+}
+
+type failsToEncode struct{}
+
+func (failsToEncode) MarshalText() ([]byte, error) { return nil, errors.New("encoded") }
+
+func (*failsToEncode) UnmarshalText([]byte) error { return nil }
+
+func oneItem[T any](item T) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) { yield(item, nil) }
+}
+
+// newLimitedNode returns a node whose function "nested" calls the named function, so that two requests are running.
+func newLimitedNode(t *testing.T, cfg mpreg.Config, log *slog.Logger) *mpregtest.Cluster {
+	large := strings.Repeat("x", 100<<10)
+	return mpregtest.NewCluster(t, 1,
+		mpregtest.Config(func(_ int, c *mpreg.Config) {
+			c.MemoryLimitBytes = cfg.MemoryLimitBytes
+			c.MaxInFlightBytes = cfg.MaxInFlightBytes
+		}),
+		mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(log)} }),
+		mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			s.MustRegister("block", func(ctx context.Context) { <-ctx.Done() })
+			s.MustRegister("small", func(string) string { return "small" })
+			s.MustRegister("result", func(string) unencodable { return unencodable{Text: large} })
+			s.MustRegister("opaque result", func(string) opaque { return opaque{len(large)} })
+			s.MustRegister("item", func(string) iter.Seq2[unencodable, error] { return oneItem(unencodable{Text: large}) })
+			s.MustRegister("opaque item", func(string) iter.Seq2[opaque, error] { return oneItem(opaque{len(large)}) })
+			s.MustRegister("nested", func(ctx context.Context, function string, size int) (executed string, err error) {
+				for _, err = range mpreg.Stream[any](ctx, mpreg.FromContext(ctx), function, large[:size]) {
+				}
+				if e, ok := errors.AsType[*mpreg.Error](err); ok && e.Details["reason"] == "memory" {
+					return e.Executed.String(), nil
+				}
+				return "served", err
+			})
+			return nil
+		}))
+}
+
+func TestLargeValuesNeedMemory(t *testing.T) {
+	for _, test := range []struct {
+		function string
+		size     int
+		cfg      mpreg.Config
+		want     string
+	}{
+		{"small", 10, mpreg.Config{MemoryLimitBytes: tinyLimit}, "served"},
+		{"small", 100 << 10, mpreg.Config{MemoryLimitBytes: tinyLimit}, "no"},
+		{"result", 0, mpreg.Config{MemoryLimitBytes: tinyLimit}, "yes"},
+		{"item", 0, mpreg.Config{MemoryLimitBytes: tinyLimit}, "yes"},
+		{"opaque result", 0, mpreg.Config{MemoryLimitBytes: tinyLimit}, "yes"},
+		{"opaque item", 0, mpreg.Config{MemoryLimitBytes: tinyLimit}, "yes"},
+		{"opaque item", 100 << 10, mpreg.Config{MemoryLimitBytes: tinyLimit, MaxInFlightBytes: 1 << 30}, "served"},
+		{"opaque item", 100 << 10, mpreg.Config{MemoryLimitBytes: 1 << 40}, "served"},
+		{"opaque item", 100 << 10, mpreg.Config{MemoryLimitBytes: -1}, "served"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			client := newLimitedNode(t, test.cfg, testkit.Quiet).Client()
+			got, err := mpreg.Call[string](t.Context(), client, "nested", test.function, test.size)
+			if got != test.want || err != nil {
+				t.Errorf("%s with %d bytes, under a limit of %d: got %q, %v, want %q", test.function, test.size, test.cfg.MemoryLimitBytes, got, err, test.want)
+			}
+		})
+	}
+}
+
+func TestOperatorsSeeRejectionsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log testkit.Journal
+		cluster := newLimitedNode(t, mpreg.Config{MemoryLimitBytes: tinyLimit}, log.Logger())
+		client := cluster.Client()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _, _ = client.Call(ctx, "block") }()
+		synctest.Wait()
+		const calls = 5
+		for range calls {
+			_, err := client.Call(ctx, "small", "")
+			testkit.WantError(t, "a second call", err, mpreg.ResourceExhausted, mpreg.ExecutedNo)
+		}
+		synctest.Wait()
+
+		status := cluster.Node(0).Server().Status()
+		if status.MemoryRejections != calls || status.Refused["in_flight_bytes"] != calls {
+			t.Errorf("got %d rejections for memory among %v, want %d", status.MemoryRejections, status.Refused, calls)
+		}
+		refused := slices.DeleteFunc(status.Symptoms, func(s mpreg.Symptom) bool { return s.Kind != "refused" })
+		if len(refused) != 1 || refused[0].Subject != "memory" || !strings.Contains(refused[0].Cause, "limit of 1 MiB") {
+			t.Errorf("got the symptoms %+v, want one that names the memory limit", refused)
+		}
+		if text := strings.Join(log.Take(), "\n"); strings.Count(text, "rejecting work near the memory limit") != 1 || !strings.Contains(text, "free_bytes=") {
+			t.Errorf("got the log %s, want one warning with the figures", text)
+		}
+	})
+}
+
+func TestMemoryLimitInTheWrongUnit(t *testing.T) {
+	_, err := mpreg.NewServer(mpreg.Config{MemoryLimitBytes: 512})
+	if err == nil || !strings.Contains(err.Error(), "MemoryLimitBytes") {
+		t.Errorf("got %v, want an error that names the setting", err)
+	}
+}
