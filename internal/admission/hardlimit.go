@@ -20,9 +20,11 @@ const (
 	// A message or a result is in memory twice: encoded, and as a Go value.
 	copies = 2
 
-	// The margin is a third of the node's load, and at most a fifth of the available memory.
+	// The margin is a third of the node's load, and at most a fifth of the available memory. A claim with priority may
+	// use a quarter of it.
 	marginDivisor    = 3
 	maxMarginDivisor = 5
+	priorityDivisor  = 4
 )
 
 // A Gauge measures the memory of the process; see [memlimit.Gauge].
@@ -80,7 +82,7 @@ type claim struct {
 	pending int64 // the bytes that will follow, and must fit too
 	held    int64 // what the claimant holds outside of the node's load
 
-	// priority lets a claim use a quarter of the margin. A burst of new work then neither fails the calls that are running, nor
+	// priority lets a claim use a part of the margin. A burst of new work then neither fails the calls that are running, nor
 	// locks out the clients that ask for little.
 	priority bool
 }
@@ -106,7 +108,7 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	}
 	margin := min((c.load(ExplicitSettings{})+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
 	if cl.priority {
-		margin -= margin / 4
+		margin -= margin / priorityDivisor
 	}
 	return cl.size+cl.pending+c.hard.copying.Load()+margin <= r.Free
 }

@@ -58,7 +58,8 @@ func newLimitedNode(t *testing.T, cfg mpreg.Config, log *slog.Logger) *mpregtest
 			s.MustRegister("item", func(string) iter.Seq2[unencodable, error] { return oneItem(unencodable{Text: large}) })
 			s.MustRegister("opaque item", func(string) iter.Seq2[opaque, error] { return oneItem(opaque{len(large)}) })
 			s.MustRegister("nested", func(ctx context.Context, function string, size int) (executed string, err error) {
-				for _, err = range mpreg.Stream[any](ctx, mpreg.FromContext(ctx), function, large[:size]) {
+				for _, failure := range mpreg.Stream[any](ctx, mpreg.FromContext(ctx), function, large[:size]) {
+					err = failure
 				}
 				if e, ok := errors.AsType[*mpreg.Error](err); ok && e.Details["reason"] == "memory" {
 					return e.Executed.String(), nil

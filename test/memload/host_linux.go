@@ -40,11 +40,13 @@ const hostReplies = 3
 
 // runHost is an application that embeds a node with default settings. A line of its input resets its counters, and it
 // reports at the end of that input.
-func runHost(w *workload) (err error) {
+func runHost(w *workload) error {
 	if w.cache > 0 {
-		if kept, err = hostData(w.kind, w.bytes(w.cache)); err != nil {
+		data, err := hostData(w.kind, w.bytes(w.cache))
+		if err != nil {
 			return err
 		}
+		defer runtime.KeepAlive(data)
 		runtime.GC()
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -64,13 +66,13 @@ func runHost(w *workload) (err error) {
 	if w.garbage > 0 {
 		go makeGarbage(ctx, w.garbage)
 	}
-	fmt.Fprintln(os.Stdout, "ws://"+listener.Addr().String())
+	_, _ = fmt.Fprintln(os.Stdout, "ws://"+listener.Addr().String())
 
 	input := bufio.NewScanner(os.Stdin)
 	input.Scan()
 	s.takeStarts()
 	before := usage()
-	fmt.Fprintln(os.Stdout)
+	_, _ = fmt.Fprintln(os.Stdout)
 	input.Scan()
 	report := usage()
 	report.Cycles -= before.Cycles

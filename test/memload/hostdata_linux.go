@@ -4,14 +4,15 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
 
 const pageSize = 4 << 10
 
-// kept keeps the host's own data alive, and garbage keeps the compiler from removing allocations.
-var kept, garbage any
+// garbage keeps the compiler from removing allocations.
+var garbage atomic.Value
 
 type entry struct {
 	next *entry
@@ -73,7 +74,7 @@ func makeGarbage(ctx context.Context, mib int) {
 	const ticksPerSecond, pieceSize = 100, 16 << 10
 	for ticks := time.Tick(time.Second / ticksPerSecond); ctx.Err() == nil; <-ticks {
 		for range mib << 20 / pieceSize / ticksPerSecond {
-			garbage = touch(make([]byte, pieceSize))
+			garbage.Store(touch(make([]byte, pieceSize)))
 		}
 	}
 }

@@ -91,7 +91,7 @@ func runAll(selected []*workload, builds []string) error {
 				if err != nil {
 					return fmt.Errorf("%s: %w", w.name, err)
 				}
-				fmt.Fprintf(os.Stdout, "%-22s %-8s %s\n", w.name, filepath.Base(build), result)
+				_, _ = fmt.Fprintf(os.Stdout, "%-22s %-8s %s\n", w.name, filepath.Base(build), result)
 				if !result.meets(w) {
 					failures = append(failures, fmt.Errorf("%s fails %s", filepath.Base(build), w.name))
 				}

@@ -86,7 +86,7 @@ func limitedCommand(ctx context.Context, w *workload, build string) (_ *exec.Cmd
 		attributes.CgroupFD = int(group.Fd())
 		cleanUp = func() error { return errors.Join(group.Close(), os.Remove(group.Name())) }
 	}
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...) //nolint:gosec // the user names the builds to run
 	cmd.SysProcAttr = attributes
 	cmd.Env = append(os.Environ(), "GOTRACEBACK=none")
 	if w.soft > 0 {
