@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"runtime"
 	"sync/atomic"
 
 	"github.com/mpreg/mpreg/internal/memlimit"
@@ -106,7 +107,8 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	if c.load(c.hard.explicit)+cl.held < r.Negligible() {
 		return true // rejecting so little could not save the process
 	}
-	margin := min((c.load(ExplicitSettings{})+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
+	requests := requestOverhead * c.running.Load() // they count twice, because rejecting a flood of them makes garbage too
+	margin := min((c.load(ExplicitSettings{})+requests+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
 	if cl.priority {
 		margin -= margin / priorityDivisor
 	}
@@ -130,11 +132,19 @@ func (c *Controller) checkArrival(quota *Quota, received, more int64) *rpcerr.Er
 	}
 	ok, r := c.fits(cl)
 	// A read loop cannot wait for a collection, so a large message must fit beside the garbage.
-	inGarbage := r.Collection != nil && received+more > requestOverhead && cl.pending+r.Negligible() > r.Unused
-	if ok && !inGarbage {
+	inGarbage := r.Collection != nil && received+more > requestOverhead && c.buffered.Load()+more+r.Negligible() > r.Unused
+	if ok && (!inGarbage || c.hard.explicit.MaxInFlightBytes) {
 		return nil
 	}
 	return c.memoryError("in_flight_bytes", rpcerr.ExecutedNo)
+}
+
+// beforeRelease may measure the memory before a request of size bytes ends. The gauge must see the latest collection while
+// the request still counts, or it would take what survived for the host's own data. The caller does not hold mu.
+func (c *Controller) beforeRelease(size int64) {
+	if c.hard != nil {
+		c.hard.gauge.Read(c.footprint(), requestOverhead+size)
+	}
 }
 
 // CheckLink returns an error if the process has no memory for a client's connection besides the open ones. The caller
@@ -173,10 +183,11 @@ func (c *Controller) memoryError(limit string, executed rpcerr.Executed) *rpcerr
 	message := "the node's process is too near its memory limit for more work; retry later, or give it more memory"
 	if executed == rpcerr.ExecutedYes {
 		message = "the function has run, but the node's process is too near its memory limit to send the result; " +
-			"limit the function with MaxConcurrent, or give the process more memory"
+			"set or lower the function's MaxConcurrent, or give the process more memory"
 	}
 	e := rpcerr.LimitError(limit, c.hard.gauge.Read(0, 0).Limit, executed, "%s", message)
-	return e.WithDetail(rpcerr.DetailReason, rpcerr.ReasonMemory)
+	e.Details[rpcerr.DetailReason] = rpcerr.ReasonMemory
+	return e
 }
 
 // report tells the operator about a rejection if that is for lack of memory, and returns it. The caller must hold no lock,
@@ -186,10 +197,12 @@ func (c *Controller) report(e *rpcerr.Error) *rpcerr.Error {
 		return e
 	}
 	c.hard.gauge.Recount()
+	runtime.Gosched() // rejections make garbage too, so a flood of them must not keep the collector from the processor
 	footprint := c.footprint()
 	r := c.hard.gauge.Read(footprint, 0)
-	cause := fmt.Sprintf("%d MiB of the memory limit of %d MiB are free, and calls take about %d MiB", max(r.Free, 0)>>20, r.Limit>>20, footprint>>20)
-	c.node.Refusals.Add(observe.Refusal{Reason: rpcerr.ReasonMemory, Cause: cause, OwnFault: true})
+	cause := fmt.Sprintf("calls take about %d MiB, and their copies and a margin must fit the %d MiB that are free below the limit of %d MiB",
+		footprint>>20, max(r.Free, 0)>>20, r.Limit>>20)
+	c.node.Refusals.Add(observe.Refusal{Reason: rpcerr.ReasonMemory, Cause: cause, Host: "a caller", OwnFault: true})
 	c.node.Counters.Add(observe.MemoryRejections, 1)
 	const message = "rejecting work near the memory limit; give the process more memory, or set MPREG_MEMORY_LIMIT_BYTES if the limit is wrong"
 	if c.node.LogThrottle.Allow(message) {

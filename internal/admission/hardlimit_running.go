@@ -16,7 +16,13 @@ const pollInterval = 25 * time.Millisecond
 
 // HasRoom reports whether the call of r may start now. If not, it must wait with AwaitRoom.
 func (r *Reservation) HasRoom() bool {
-	return r.largeResult() == 0 || len(r.account.quota.turn) == 0 && r.account.hasRoom()
+	switch {
+	case r.largeResult() == 0:
+		return true
+	case r.hadTurn.Load(): // it must not yield to the calls behind it, or they would pass the turn around forever
+		return r.account.hasRoom(0)
+	}
+	return len(r.account.quota.turn) == 0 && r.account.hasRoom(r.account.controller.hard.resumed.Load())
 }
 
 // largeResult returns the size of the large results that the function of r has had, or 0 if no hard limit applies to them.
@@ -31,10 +37,10 @@ func (r *Reservation) largeResult() int64 {
 // hasRoom reports whether another call with a large result may start. It waits while the process has no room for new work,
 // but only for memory that will soon be free: garbage, values that are being copied, and results that its own client has yet
 // to read. Waiting for anything else could deadlock, or let one client stall the others.
-func (a *account) hasRoom() bool {
-	hard := a.controller.hard
-	ok, r := a.controller.fits(claim{size: requestOverhead, pending: hard.resumed.Load()})
-	return r.Collection == nil && (ok || a.quota.unread.Load()+hard.copying.Load()+hard.resumed.Load() == 0)
+// resumed is the memory that other calls are about to take.
+func (a *account) hasRoom(resumed int64) bool {
+	ok, r := a.controller.fits(claim{size: requestOverhead, pending: resumed})
+	return r.Collection == nil && (ok || a.quota.unread.Load()+a.controller.hard.copying.Load()+resumed == 0)
 }
 
 // AwaitRoom waits until the call of r may start, or ctx is done. A client's calls leave in the order of their arrival.
@@ -42,15 +48,15 @@ func (r *Reservation) AwaitRoom(ctx context.Context) {
 	if r.HasRoom() {
 		return
 	}
-	a := r.account
+	a, hard := r.account, r.account.controller.hard
 	select {
 	case a.quota.turn <- struct{}{}:
 		defer func() { <-a.quota.turn }()
 	case <-ctx.Done():
 		return
 	}
-	for !a.hasRoom() {
-		a.controller.hard.gauge.Recount()
+	for !a.hasRoom(hard.resumed.Load()) {
+		hard.gauge.Recount()
 		select {
 		case <-time.After(pollInterval):
 		case <-ctx.Done():
@@ -59,20 +65,20 @@ func (r *Reservation) AwaitRoom(ctx context.Context) {
 	}
 	// The call takes its memory only when it runs. Until then it must count, or the first free byte would start all that wait.
 	size := copies * r.largeResult()
-	resumed := &a.controller.hard.resumed
-	resumed.Add(size)
-	time.AfterFunc(pollInterval, func() { resumed.Add(-size) })
+	hard.resumed.Add(size)
+	time.AfterFunc(pollInterval, func() { hard.resumed.Add(-size) })
+	r.hadTurn.Store(true)
 }
 
 // limitsValue reports whether the hard limit applies to a value of size bytes. requestOverhead covers a small one.
-func (c *Controller) limitsValue(size int64) bool { return c.limitsBytes() && c.IsLargeResult(size) }
+func (c *Controller) limitsValue(size int64) bool { return c.hard != nil && c.IsLargeResult(size) }
 
 // checkRunning returns an error if a call that has been admitted has no room for size more bytes, and otherwise
 // [memlimit.Reading.Collection]. A request that has the node to itself always passes, because it could otherwise never be
 // served. The caller must hold no lock.
 func (c *Controller) checkRunning(size int64, executed rpcerr.Executed) (collected <-chan struct{}, _ error) {
 	ok, r := c.fits(claim{size: size, priority: true})
-	if ok || c.Running() <= 1 {
+	if ok || c.hard.explicit.MaxInFlightBytes || c.Running() <= 1 {
 		return r.Collection, nil
 	}
 	return nil, c.report(c.memoryError("in_flight_bytes", executed))

@@ -208,6 +208,19 @@ func TestExplicitSettingsStayInForce(t *testing.T) {
 	}
 }
 
+func TestExplicitBytesAreNotRejectedForGarbage(t *testing.T) {
+	c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{MaxInFlightBytes: true})
+	collection := make(chan struct{})
+	gauge.set(0, 0, collection)
+	testkit.Must(t, tryRequest(c, nil, mib))
+	testkit.Must(t, c.BeginCopy(mib, rpcerr.ExecutedYes, func() { close(collection) }))
+	select {
+	case <-collection:
+	default:
+		t.Error("a large copy has not waited for the collection")
+	}
+}
+
 func TestOnlyLargeCopiesWaitForACollection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})

@@ -3,6 +3,7 @@ package admission
 import (
 	"container/list"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -46,6 +47,8 @@ type Reservation struct {
 	round   uint64    // the number of the account's round in which the reservation was granted
 	since   time.Time // when the reservation was granted, or the call started
 	basis   estimate  // the forecast at the time of the grant; zero if the forecast was a guess
+
+	hadTurn atomic.Bool // the call has waited in AwaitRoom
 
 	// These fields are set only if the call had to wait.
 	granted chan struct{}

@@ -126,6 +126,7 @@ func (e *estimator) read(a Allowance, now sample) (_ Reading, collect bool) {
 		now.overhead += e.unusable
 	}
 	live := min(max(now.live+now.footprint-e.baseline, 0), now.objects)
+	now.live = min(now.live, live) // what ended requests have left is garbage, although it has survived a collection
 	return Reading{
 		Limit: a.Limit, Available: a.Available, footprint: now.footprint,
 		Free: a.Available - now.overhead - live, Unused: a.Available - now.inUse(),

@@ -25,6 +25,7 @@ func TestEstimate(t *testing.T) {
 		"a footprint beyond the heap":     {steady, heap(1, 500, 600, 950, 350), false, 400, false},
 		"a burst that has been collected": {heap(1, 500, 900, 950, 350), heap(2, 700, 900, 950, 360), false, 290, false},
 		"requests that have ended":        {heap(1, 850, 850, 950, 300), heap(1, 850, 850, 950, 0), false, 450, false},
+		"requests that have left garbage": {heap(1, 850, 850, 1700, 800), heap(1, 850, 850, 1700, 0), false, 950, true},
 		"some garbage with a late goal":   {steady, heap(1, 600, 790, 1200, 0), false, 400, false},
 		"much garbage with a late goal":   {steady, heap(1, 600, 810, 1200, 0), false, 400, true},
 		"a close goal without GOMEMLIMIT": {steady, withoutSoftLimit(heap(1, 450, 800, 900, 0)), false, 550, true},

@@ -94,3 +94,21 @@ func TestGaugeCollectsGarbageNearTheLimit(t *testing.T) {
 		t.Errorf("got %d unused bytes after the collection, want about %d", r.Unused, room)
 	}
 }
+
+func TestGaugeIgnoresPagesThatAreBrieflyUntouched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 1 << 40
+		available := int64(limit)
+		g := NewGauge(func() Allowance { return Allowance{Limit: limit, Available: available, latest: available} }, func() int64 { return 0 })
+		defer g.Close()
+		available = 2 * limit
+		for _, want := range []int64{limit, 2 * limit} {
+			testkit.Pass(refreshInterval)
+			g.Measure()
+			synctest.Wait()
+			if got := g.Measure().Available; got != want {
+				t.Errorf("got %d available bytes, want %d", got, want)
+			}
+		}
+	})
+}

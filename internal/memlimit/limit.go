@@ -126,6 +126,8 @@ func tightest(limits []Limit, now runtimeStats) (least Allowance) {
 			available = l.Max - max(l.Used-now.mapped, 0) - min(threadReserve, l.Max/16)
 		case l.Used == 0: // the system does not report its usage
 			available = l.Max
+		case available > l.Max: // the runtime always has a few untouched pages, which it uses under load
+			available = max(available-l.Max/negligibleDivisor, l.Max)
 		}
 		if least.Limit == 0 || available < least.Available {
 			least = Allowance{Limit: l.Max, Available: available, Virtual: l.Virtual, latest: available}

@@ -14,11 +14,12 @@ func TestTightestLimit(t *testing.T) {
 		files            files
 		limit, available int64 // in MiB
 	}{
-		"no files":        {nil, 0, 0},
-		"no limit":        {files{"proc/self/cgroup": "0::/a\n", v2 + "a/memory.max": "max\n", "proc/self/limits": "Max data size  unlimited  unlimited  bytes\n"}, 0, 0},
-		"no limit, v1":    {files{"proc/self/cgroup": "4:memory:/\n", v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, 0, 0},
-		"a container":     {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 10485760\nfile " + half}, 1024, 1024},
-		"untouched pages": {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 1048576\n"}, 1024, 1033},
+		"no files":              {nil, 0, 0},
+		"no limit":              {files{"proc/self/cgroup": "0::/a\n", v2 + "a/memory.max": "max\n", "proc/self/limits": "Max data size  unlimited  unlimited  bytes\n"}, 0, 0},
+		"no limit, v1":          {files{"proc/self/cgroup": "4:memory:/\n", v1 + "memory.limit_in_bytes": "9223372036854771712\n"}, 0, 0},
+		"a container":           {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 10485760\nfile " + half}, 1024, 1024},
+		"untouched pages":       {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": "67108864", v2 + "memory.stat": "anon 1048576\n"}, 64, 71},
+		"a few untouched pages": {files{"proc/self/cgroup": "0::/\n", v2 + "memory.max": gib, v2 + "memory.stat": "anon 1048576\n"}, 1024, 1024},
 		"a tighter parent": {
 			files{"proc/self/cgroup": "0::/a/b/c:d\n", v2 + "a/b/c:d/memory.max": gib, v2 + "a/b/memory.max": "max\n", v2 + "a/memory.max": half}, 512, 512,
 		},

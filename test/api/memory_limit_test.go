@@ -7,10 +7,15 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -41,7 +46,7 @@ func oneItem[T any](item T) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) { yield(item, nil) }
 }
 
-// newLimitedNode returns a node whose function "nested" calls the named function, so that two requests are running.
+// newLimitedNode returns a node whose function "nested" calls another of its functions, so that two requests are running.
 func newLimitedNode(t *testing.T, cfg mpreg.Config, log *slog.Logger) *mpregtest.Cluster {
 	large := strings.Repeat("x", 100<<10)
 	return mpregtest.NewCluster(t, 1,
@@ -131,5 +136,61 @@ func TestMemoryLimitInTheWrongUnit(t *testing.T) {
 	_, err := mpreg.NewServer(mpreg.Config{MemoryLimitBytes: 512})
 	if err == nil || !strings.Contains(err.Error(), "MemoryLimitBytes") {
 		t.Errorf("got %v, want an error that names the setting", err)
+	}
+}
+
+// A collectingGauge has room for a few results, unless a garbage collection is running.
+type collectingGauge struct{ collecting atomic.Bool }
+
+func (g *collectingGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*collectingGauge) Recount() {}
+
+func (g *collectingGauge) Measure() memlimit.Reading {
+	r := memlimit.Reading{Available: 1 << 20, Free: 1 << 20}
+	if g.collecting.Load() {
+		r.Collection = make(chan struct{})
+	}
+	return r
+}
+
+func TestCallsThatWaitForMemoryAreAllServed(t *testing.T) {
+	for name, options := range map[string][]mpreg.FuncOption{
+		"unlimited":     nil,
+		"MaxConcurrent": {mpreg.MaxConcurrent(2), mpreg.MaxQueued(1000)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var gauge collectingGauge
+				var runs atomic.Int64
+				client := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+					controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
+					s.MustRegister("small", func() {})
+					return s.Register("large", mpreg.Func(func() []byte {
+						runs.Add(1)
+						testkit.Delay(2 * time.Millisecond)
+						return make([]byte, 40<<10)
+					}, options...))
+				})).Client(mpreg.Timeout(20 * time.Second))
+				call := func(function string) {
+					if _, err := client.Call(t.Context(), function); err != nil {
+						t.Errorf("%s: got %v, want a result", function, err)
+					}
+				}
+				call("large")
+				gauge.collecting.Store(true)
+				var calls sync.WaitGroup
+				for range 200 {
+					calls.Go(func() { call("large") })
+				}
+				testkit.Pass(3 * time.Second) // so long that their reservations expire
+				call("small")
+				if runs.Load() != 1 {
+					t.Errorf("%d calls have run during the collection, want none", runs.Load()-1)
+				}
+				gauge.collecting.Store(false)
+				calls.Wait()
+			})
+		})
 	}
 }

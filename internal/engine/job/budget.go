@@ -150,9 +150,12 @@ func (b *Budget) streams(cmd *wire.Command) bool {
 	return j.Request.Stream && (j.IsSingle() || cmd.Name == j.Request.Commands[j.Plan.Results[0]].Name)
 }
 
-// TryReserve reserves budget for the result of cmd, and reports false if the client has none left. It gives up any
-// earlier reservation of cmd. It reports true without reserving if the command needs no reservation.
-func (b *Budget) TryReserve(cmd *wire.Command) bool {
+// TryReserve reserves budget for the result of cmd, and reports false if the client has none left, or the process has
+// no room. It gives up any earlier reservation of cmd. It reports true without reserving if the command needs no reservation.
+func (b *Budget) TryReserve(cmd *wire.Command) bool { return b.tryReserve(cmd) && b.HasRoom(cmd) }
+
+// tryReserve is TryReserve without the check for room.
+func (b *Budget) tryReserve(cmd *wire.Command) bool {
 	b.Release(cmd)
 	payer, reserves := b.payer()
 	if !reserves || b.streams(cmd) {
@@ -160,7 +163,7 @@ func (b *Budget) TryReserve(cmd *wire.Command) bool {
 	}
 	r, ok := b.job.Admission.TryReserveResult(payer, cmd.Function)
 	b.hold(cmd, r)
-	return ok && r.HasRoom()
+	return ok
 }
 
 // Reserve waits for the budget that TryReserve or TryStart could not get. It fails if ctx is done, or if the call is
@@ -194,7 +197,7 @@ func (b *Budget) TryStart(cmd *wire.Command) bool {
 	if b.reservation(cmd).TryStart() {
 		return true
 	}
-	if !b.TryReserve(cmd) {
+	if !b.tryReserve(cmd) {
 		return false
 	}
 	r := b.reservation(cmd)
