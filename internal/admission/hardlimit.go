@@ -112,7 +112,12 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	if cl.priority {
 		margin -= margin / priorityDivisor
 	}
-	return cl.size+cl.pending+c.hard.copying.Load()+margin <= r.Free
+	// A copy allocates its buffer at once, so the reading covers it, unless it waits for a collection. New work leaves
+	// room for all copies nonetheless.
+	if !cl.priority || r.Collection != nil {
+		cl.pending += c.hard.copying.Load()
+	}
+	return cl.size+cl.pending+margin <= r.Free
 }
 
 // checkArrival returns an error if a new request has no room to grow by more bytes. It holds received bytes already. If
@@ -197,7 +202,11 @@ func (c *Controller) report(e *rpcerr.Error) *rpcerr.Error {
 		return e
 	}
 	c.hard.gauge.Recount()
-	runtime.Gosched() // rejections make garbage too, so a flood of them must not keep the collector from the processor
+	// Rejections make garbage too, so a flood of them must not keep the collector from the processor. A call that has run
+	// must not yield, because its result would stay alive while all other calls allocate theirs.
+	if e.Executed == rpcerr.ExecutedNo {
+		runtime.Gosched()
+	}
 	footprint := c.footprint()
 	r := c.hard.gauge.Read(footprint, 0)
 	cause := fmt.Sprintf("calls take about %d MiB, and their copies and a margin must fit the %d MiB that are free below the limit of %d MiB",

@@ -36,8 +36,8 @@ func (r *Reservation) largeResult() int64 {
 
 // hasRoom reports whether another call with a large result may start. It waits while the process has no room for new work,
 // but only for memory that will soon be free: garbage, values that are being copied, and results that its own client has yet
-// to read. Waiting for anything else could deadlock, or let one client stall the others.
-// resumed is the memory that other calls are about to take.
+// to read. Waiting for anything else could deadlock, or let one client stall the others. resumed is the memory that other
+// calls are about to take.
 func (a *account) hasRoom(resumed int64) bool {
 	ok, r := a.controller.fits(claim{size: requestOverhead, pending: resumed})
 	return r.Collection == nil && (ok || a.quota.unread.Load()+a.controller.hard.copying.Load()+resumed == 0)

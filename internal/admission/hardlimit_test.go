@@ -103,7 +103,7 @@ func TestWorkNeedsItsSizeAndAMargin(t *testing.T) {
 		"a copy beside another": {54 * mib, func(c *admission.Controller) error {
 			_ = c.BeginCopy(6*mib, rpcerr.ExecutedYes, nil)
 			return c.BeginCopy(6*mib, rpcerr.ExecutedYes, nil)
-		}, 42, rpcerr.ExecutedYes},
+		}, 36, rpcerr.ExecutedYes},
 		"a backlog": {60 * mib, func(c *admission.Controller) error { return c.WindowBudget(nil).CheckBacklog(100) }, 30, rpcerr.ExecutedYes},
 		"a download that grows": {54 * mib, func(c *admission.Controller) error {
 			download, _ := c.NewDownload()
