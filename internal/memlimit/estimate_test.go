@@ -46,3 +46,18 @@ func TestEstimate(t *testing.T) {
 		}
 	}
 }
+
+func TestFragmentedMemoryThatGetsUsedCountsOnce(t *testing.T) {
+	var e estimator
+	free := func(mapped, objects int64) int64 {
+		stats := runtimeStats{mapped: mapped, objects: objects, live: objects}
+		r, _ := e.read(Allowance{Limit: 1000, Available: 1000, Virtual: true}, sample{runtimeStats: stats})
+		return r.Free
+	}
+	if got := free(700, 400); got != 300 {
+		t.Errorf("after the heap has grown beside 300 unused bytes, %d are free, want 300", got)
+	}
+	if got := free(700, 650); got != 300 {
+		t.Errorf("after 250 of those bytes have been used, %d are free, want 300", got)
+	}
+}
