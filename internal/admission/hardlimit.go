@@ -21,11 +21,19 @@ const (
 	// A message or a result is in memory twice: encoded, and as a Go value.
 	copies = 2
 
-	// The margin is a third of the node's load, and at most a fifth of the available memory. A claim with priority may
-	// use a quarter of it.
+	// The margin is a third of the node's load, and at most a fifth of the available memory.
 	marginDivisor    = 3
 	maxMarginDivisor = 5
-	priorityDivisor  = 4
+)
+
+// A priority is the percentage of the margin that a claim may use. New work has none.
+type priority int64
+
+const (
+	// preferred is for running calls and for clients that ask for little, so that a burst of new work fails neither.
+	preferred priority = 25
+	// inGraph is for the commands of a call graph. One failure loses the work of them all, and MaxParallel bounds their number.
+	inGraph priority = 75
 )
 
 // A Gauge measures the memory of the process; see [memlimit.Gauge].
@@ -83,9 +91,8 @@ type claim struct {
 	pending int64 // the bytes that will follow, and must fit too
 	held    int64 // what the claimant holds outside of the node's load
 
-	// priority lets a claim use a part of the margin. A burst of new work then neither fails the calls that are running, nor
-	// locks out the clients that ask for little.
-	priority bool
+	priority      priority
+	besideGarbage bool // the claim must fit even if no garbage is collected
 }
 
 // fits reports whether the process has room for a claim once its garbage is collected, and returns the reading that says so.
@@ -109,13 +116,14 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	}
 	requests := requestOverhead * c.running.Load() // they count twice, because rejecting a flood of them makes garbage too
 	margin := min((c.load(ExplicitSettings{})+requests+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
-	if cl.priority {
-		margin -= margin / priorityDivisor
-	}
+	margin -= margin * int64(cl.priority) / 100
 	// A copy allocates its buffer at once, so the reading covers it, unless it waits for a collection. New work leaves
 	// room for all copies nonetheless.
-	if !cl.priority || r.Collection != nil {
+	if cl.priority == 0 || r.Collection != nil {
 		cl.pending += c.hard.copying.Load()
+	}
+	if cl.besideGarbage {
+		r.Free = min(r.Free, r.Unused)
 	}
 	return cl.size+cl.pending+margin <= r.Free
 }
@@ -130,9 +138,10 @@ func (c *Controller) checkArrival(quota *Quota, received, more int64) *rpcerr.Er
 	if quota != nil {
 		heldByClient = quota.bytes.Load()
 	}
-	light := heldByClient+more <= requestOverhead
-	cl := claim{size: requestOverhead + more, priority: light}
-	if !light {
+	cl := claim{size: requestOverhead + more}
+	if heldByClient+more <= requestOverhead {
+		cl.priority = preferred
+	} else {
 		cl.pending = received + c.buffered.Load() // all that is arriving has yet to be joined into messages
 	}
 	ok, r := c.fits(cl)
@@ -141,7 +150,10 @@ func (c *Controller) checkArrival(quota *Quota, received, more int64) *rpcerr.Er
 	if ok && (!inGarbage || c.hard.explicit.MaxInFlightBytes) {
 		return nil
 	}
-	return c.memoryError("in_flight_bytes", rpcerr.ExecutedNo)
+	if running := c.running.Load(); running*requestOverhead > c.bytes.Load() { // small requests have filled the memory
+		return memoryError("in_flight", running, rpcerr.ExecutedNo)
+	}
+	return memoryError("in_flight_bytes", c.bytes.Load(), rpcerr.ExecutedNo)
 }
 
 // beforeRelease may measure the memory before a request of size bytes ends. The gauge must see the latest collection while
@@ -161,7 +173,7 @@ func (c *Controller) CheckLink(open int) *rpcerr.Error {
 	if ok, _ := c.fits(claim{size: requestOverhead, held: int64(open) * requestOverhead}); ok {
 		return nil
 	}
-	return c.report(c.memoryError("links", rpcerr.ExecutedNo))
+	return c.report(memoryError("links", int64(open), rpcerr.ExecutedNo))
 }
 
 // MayKeepLeases reports whether intermediate results of size bytes in total may be in memory. They can go to disk
@@ -183,14 +195,15 @@ func (c *Controller) mayAddOptional(size int64) bool {
 	return ok
 }
 
-// memoryError returns the error for work that does not fit. It names the limit that callers know how to retry.
-func (c *Controller) memoryError(limit string, executed rpcerr.Executed) *rpcerr.Error {
+// memoryError returns the error for work that does not fit. It names a limit that callers know how to retry. held is what
+// the node holds in the unit of that limit, and so the most that fits now.
+func memoryError(limit string, held int64, executed rpcerr.Executed) *rpcerr.Error {
 	message := "the node's process is too near its memory limit for more work; retry later, or give it more memory"
 	if executed == rpcerr.ExecutedYes {
 		message = "the function has run, but the node's process is too near its memory limit to send the result; " +
 			"set or lower the function's MaxConcurrent, or give the process more memory"
 	}
-	e := rpcerr.LimitError(limit, c.hard.gauge.Read(0, 0).Limit, executed, "%s", message)
+	e := rpcerr.LimitError(limit, max(held, 1), executed, "%s", message)
 	e.Details[rpcerr.DetailReason] = rpcerr.ReasonMemory
 	return e
 }

@@ -2,6 +2,7 @@ package admission_test
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -67,6 +68,10 @@ func asError(e *rpcerr.Error) error {
 	return e
 }
 
+func result(size int64) admission.Value {
+	return admission.Value{Size: size, Executed: rpcerr.ExecutedYes}
+}
+
 func tryRequest(c *admission.Controller, quota *admission.Quota, size int) error {
 	ticket, e := c.Admit(admission.External, quota, size)
 	if e == nil {
@@ -99,10 +104,13 @@ func TestWorkNeedsItsSizeAndAMargin(t *testing.T) {
 		}, 45, rpcerr.ExecutedNo},
 		"a connection": {0, func(c *admission.Controller) error { return asError(c.CheckLink(960)) }, 10, rpcerr.ExecutedNo},
 		"an input":     {60 * mib, func(c *admission.Controller) error { return c.ReserveBytes(5 * mib) }, 35, rpcerr.ExecutedNo},
-		"a result":     {60 * mib, func(c *admission.Controller) error { return c.CheckValue(5*mib, rpcerr.ExecutedYes) }, 35, rpcerr.ExecutedYes},
+		"a result":     {60 * mib, func(c *admission.Controller) error { return c.CheckValue(result(5 * mib)) }, 35, rpcerr.ExecutedYes},
+		"a result in a graph": {60 * mib, func(c *admission.Controller) error {
+			return c.CheckValue(admission.Value{Size: 5 * mib, Executed: rpcerr.ExecutedYes, InGraph: true})
+		}, 15, rpcerr.ExecutedYes},
 		"a copy beside another": {54 * mib, func(c *admission.Controller) error {
-			_ = c.BeginCopy(6*mib, rpcerr.ExecutedYes, nil)
-			return c.BeginCopy(6*mib, rpcerr.ExecutedYes, nil)
+			_ = c.BeginCopy(result(6*mib), nil)
+			return c.BeginCopy(result(6*mib), nil)
 		}, 36, rpcerr.ExecutedYes},
 		"a backlog": {60 * mib, func(c *admission.Controller) error { return c.WindowBudget(nil).CheckBacklog(100) }, 30, rpcerr.ExecutedYes},
 		"a download that grows": {54 * mib, func(c *admission.Controller) error {
@@ -133,7 +141,7 @@ func TestAFullProcessStillServesSomeWork(t *testing.T) {
 	testkit.Must(t, tryRequest(c, nil, mib)) // the load is negligible
 	c.AddBytes(nil, 2*mib)
 	wantLimit(t, rpcerr.From(tryRequest(c, nil, 100)), "in_flight_bytes")
-	testkit.Must(t, c.CheckValue(1000, rpcerr.ExecutedYes))
+	testkit.Must(t, c.CheckValue(result(1000)))
 	for _, kind := range []admission.RequestKind{admission.Nested, admission.Fetch, admission.Monitoring} {
 		admit(t, c, kind, nil, 100)
 	}
@@ -145,7 +153,27 @@ func TestAFullProcessStillServesSomeWork(t *testing.T) {
 	testkit.Must(t, upload.Grow(30*mib))
 	upload.Release()
 	admit(t, alone, admission.External, nil, 60*mib)
-	testkit.Must(t, alone.CheckValue(60*mib, rpcerr.ExecutedYes))
+	testkit.Must(t, alone.CheckValue(result(60*mib)))
+}
+
+func TestRejectionsNameWhatHasFilledTheMemory(t *testing.T) {
+	for limit, test := range map[string]struct{ requests, size, wantMax int }{
+		"in_flight":       {1000, 100, 1000},
+		"in_flight_bytes": {30, mib, 30 * mib},
+	} {
+		c, gauge := newController(10_000, 1<<30), new(fixedGauge)
+		gauge.setFree(hardLimit)
+		c.SetHardLimit(gauge, admission.ExplicitSettings{})
+		for range test.requests {
+			admit(t, c, admission.External, nil, test.size)
+		}
+		gauge.setFree(0)
+		e := rpcerr.From(tryRequest(c, nil, 100))
+		wantLimit(t, e, limit)
+		if got := e.Details["max"]; fmt.Sprint(got) != fmt.Sprint(test.wantMax) {
+			t.Errorf("%s: got a maximum of %v, want %d", limit, got, test.wantMax)
+		}
+	}
 }
 
 func TestAnOldReadingRejectsNothing(t *testing.T) {
@@ -189,7 +217,7 @@ func TestExplicitSettingsStayInForce(t *testing.T) {
 	}
 	manyBytes := func(c *admission.Controller) bool {
 		c.AddBytes(nil, 60*mib)
-		return tryRequest(c, nil, mib) == nil && c.CheckValue(mib, rpcerr.ExecutedYes) == nil && c.TryAddOptional(nil, mib)
+		return tryRequest(c, nil, mib) == nil && c.CheckValue(result(mib)) == nil && c.TryAddOptional(nil, mib)
 	}
 	tries := map[admission.ExplicitSettings]func(*admission.Controller) bool{
 		{MaxInFlight: true}:      manyRequests,
@@ -213,7 +241,7 @@ func TestExplicitBytesAreNotRejectedForGarbage(t *testing.T) {
 	collection := make(chan struct{})
 	gauge.set(0, 0, collection)
 	testkit.Must(t, tryRequest(c, nil, mib))
-	testkit.Must(t, c.BeginCopy(mib, rpcerr.ExecutedYes, func() { close(collection) }))
+	testkit.Must(t, c.BeginCopy(result(mib), func() { close(collection) }))
 	select {
 	case <-collection:
 	default:
@@ -230,10 +258,10 @@ func TestOnlyLargeCopiesWaitForACollection(t *testing.T) {
 		gauge.set(200*mib, 10*mib, collection)
 		wantLimit(t, rpcerr.From(tryRequest(c, nil, mib)), "in_flight_bytes")
 		testkit.Must(t, tryRequest(c, nil, 100))
-		testkit.Must(t, c.BeginCopy(100, rpcerr.ExecutedYes, nil))
+		testkit.Must(t, c.BeginCopy(result(100), nil))
 
 		var announced, ended atomic.Bool
-		go func() { ended.Store(c.BeginCopy(mib, rpcerr.ExecutedYes, func() { announced.Store(true) }) == nil) }()
+		go func() { ended.Store(c.BeginCopy(result(mib), func() { announced.Store(true) }) == nil) }()
 		synctest.Wait()
 		if !announced.Load() || ended.Load() || c.Footprint() < mib {
 			t.Error("want a large copy to announce its wait, to wait, and to count meanwhile")
@@ -289,9 +317,12 @@ func TestCallsWaitOnlyForMemoryThatWillBeFree(t *testing.T) {
 		}
 		gauge.setFree(19 * mib)
 		check("without room", [3]bool{false, true, true})
-		testkit.Must(t, c.BeginCopy(mib, rpcerr.ExecutedYes, nil))
+		testkit.Must(t, c.BeginCopy(result(mib), nil))
 		check("beside a copy", [3]bool{false, false, true})
+		gauge.set(200*mib, 19*mib, nil)
+		check("beside a copy and what may be garbage", [3]bool{false, false, true})
 		c.EndCopy(mib)
+		check("beside what may be garbage", [3]bool{true, true, true})
 		gauge.set(200*mib, mib, make(chan struct{}))
 		check("beside garbage", [3]bool{false, false, true})
 	})

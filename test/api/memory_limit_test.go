@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gorilla/websocket"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/memlimit"
@@ -119,7 +121,7 @@ func TestOperatorsSeeRejectionsForMemory(t *testing.T) {
 		synctest.Wait()
 
 		status := cluster.Node(0).Server().Status()
-		if status.MemoryRejections != calls || status.Refused["in_flight_bytes"] != calls {
+		if status.MemoryRejections != calls || status.Refused["in_flight"] != calls {
 			t.Errorf("got %d rejections for memory among %v, want %d", status.MemoryRejections, status.Refused, calls)
 		}
 		refused := slices.DeleteFunc(status.Symptoms, func(s mpreg.Symptom) bool { return s.Kind != "refused" })
@@ -193,4 +195,55 @@ func TestCallsThatWaitForMemoryAreAllServed(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A fillingGauge has plenty of room, until the process is full.
+type fillingGauge struct{ full atomic.Bool }
+
+func (g *fillingGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*fillingGauge) Recount() {}
+
+func (g *fillingGauge) Measure() memlimit.Reading {
+	if g.full.Load() {
+		return memlimit.Reading{}
+	}
+	return memlimit.Reading{Available: 1 << 30, Free: 1 << 30, Unused: 1 << 30}
+}
+
+// The JSON protocol copies a result into its response, whereas the binary protocol sends the result's own bytes.
+func TestOnlyAJSONResponseNeedsMemoryOfItsOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var gauge fillingGauge
+		fillAfterCall := mpreg.WithInterceptors(func(next mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				v, err := next(ctx, inv)
+				gauge.full.Store(inv.Function == "large")
+				return v, err
+			}
+		})
+		cluster := mpregtest.NewCluster(t, 1,
+			mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{fillAfterCall} }),
+			mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+				controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
+				s.MustRegister("block", func(ctx context.Context) { <-ctx.Done() })
+				return s.Register("large", func() string { return strings.Repeat("x", 100<<10) })
+			}))
+		client := cluster.Client()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _, _ = client.Call(ctx, "block") }() // a request that has the node to itself always fits
+		synctest.Wait()
+
+		_, err := client.Call(ctx, "large")
+		testkit.Must(t, err)
+
+		gauge.full.Store(false)
+		socket := testkit.Dial(t, cluster.Node(0).URL(), websocket.Dialer{NetDialContext: cluster.Dial})
+		socket.Send(testkit.Request(`{"name":"a","fun":"large"}`))
+		got := testkit.ReadAnswer(t, socket.Next())
+		if got.Error == nil || got.Error.Details["reason"] != "memory" || got.Error.Details["executed"] != "yes" {
+			t.Errorf("got %.200s, want an error for a lack of memory, after the function has run", got.Text)
+		}
+	})
 }

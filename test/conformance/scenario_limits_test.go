@@ -29,7 +29,7 @@ func limitInFlightBytes(c *cell) {
 // limitMemory gives a node less memory than its process uses already.
 func limitMemory(c *cell) {
 	c.ownCluster(mpreg.Config{MemoryLimitBytes: 1 << 20, MaxLinks: 100})
-	wantRoomForOne(c, "in_flight_bytes", "")
+	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 40<<10))
 	c.wantJSON(c.entry.Status().MemoryRejections > 0, true)
 }
 
