@@ -29,7 +29,7 @@ func limitInFlightBytes(c *cell) {
 // limitMemory gives a node less memory than its process uses already.
 func limitMemory(c *cell) {
 	c.ownCluster(mpreg.Config{MemoryLimitBytes: 1 << 20, MaxLinks: 100})
-	wantRoomForOne(c, "in_flight_bytes", strings.Repeat("x", 40<<10))
+	wantRoomForOne(c, "in_flight", "")
 	c.wantJSON(c.entry.Status().MemoryRejections > 0, true)
 }
 
@@ -38,8 +38,9 @@ func wantRoomForOne(c *cell, limit, payload string) {
 	first, second := c.newProbe(), c.newProbe()
 	req, _ := c.startRunning(call("block-with", first.key, payload), first)
 	c.wantLimit(c.do(call("record", second.key, payload)), limit, no)
-	full := slices.ContainsFunc(c.entry.Status().Symptoms, func(s mpreg.Symptom) bool { return s.Subject == "in_flight" })
-	c.wantJSON(full, limit == "in_flight")
+	status := c.entry.Status()
+	full := slices.ContainsFunc(status.Symptoms, func(s mpreg.Symptom) bool { return s.Subject == "in_flight" })
+	c.wantJSON(full, limit == "in_flight" && status.MemoryRejections == 0) // the symptom is only for MaxInFlight
 	// A client that is over its memory quota gets no lists, and built-in functions have no stubs.
 	if full && c.caller.name != stubsCaller {
 		c.wantJSON(c.do(call("mpreg.describe", "record")).Err, nil)
