@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -27,6 +28,7 @@ func mergeByKey(problems []*Problem) (merged []*Problem) {
 // groupEffects moves each problem that another one may explain behind that cause. A cause is as urgent as its effects.
 func groupEffects(problems []*Problem, functions []*function) (grouped []*Problem) {
 	causeOf := findCauses(problems, functions)
+	problems = explainEjections(problems, causeOf)
 	effects := make(map[*Problem][]*Problem)
 	var roots []*Problem
 	for _, p := range problems {
@@ -74,7 +76,6 @@ func findCauses(problems []*Problem, functions []*function) map[*Problem]*Proble
 			}
 		}
 	}
-	explainEjections(problems, causeOf)
 	return causeOf
 }
 
@@ -108,8 +109,9 @@ func explainLosses(problems []*Problem) map[*Problem]*Problem {
 }
 
 // explainEjections joins an ejection with the problems that functions have on the same node. If several unrelated functions
-// have a problem there and nowhere else, the node is their cause. Otherwise the function says more, and comes first.
-func explainEjections(problems []*Problem, causeOf map[*Problem]*Problem) {
+// have a problem there and nowhere else, the node is their cause. Otherwise the function's problem says more, and the ejection
+// becomes a part of its detail. explainEjections returns the problems that remain.
+func explainEjections(problems []*Problem, causeOf map[*Problem]*Problem) []*Problem {
 	for _, ejection := range filter(problems, func(p *Problem) bool { return p.ejected != "" }) {
 		onNode := filter(problems, func(p *Problem) bool {
 			return p.Function != "" && p.Kind != Recent && slices.Contains(p.Nodes, ejection.ejected)
@@ -120,10 +122,13 @@ func explainEjections(problems []*Problem, causeOf map[*Problem]*Problem) {
 			for _, p := range confined {
 				causeOf[p] = ejection
 			}
-		case len(onNode) > 0 && rootCause(onNode[0], causeOf) != ejection:
-			causeOf[ejection] = onNode[0]
+		case len(onNode) > 0:
+			cause := cmp.Or(append(confined, onNode...)...)
+			cause.Detail = sentences(cause.Detail, ejection.Title+", so it gets only probes.")
+			problems = filter(problems, func(p *Problem) bool { return p != ejection })
 		}
 	}
+	return problems
 }
 
 func rootCause(p *Problem, causeOf map[*Problem]*Problem) *Problem {

@@ -45,6 +45,14 @@ func TestSymptoms(t *testing.T) {
 			},
 			[]string{"warning: c is ejected. It is avoided by a, b. [no database]"},
 		},
+		"an ejection that a function's problem explains": {
+			[]node{withSymptoms(alive("a"), ejected), failing("c", "failing")},
+			[]string{"warning: f fails on c. Figures. No caller has seen an error lately. c is ejected, so it gets only probes."},
+		},
+		"an ejection beside a problem of another node": {
+			[]node{withSymptoms(alive("a"), ejected), failing("b", "failing"), alive("c")},
+			[]string{"warning: f fails on b. Figures. No caller has seen an error lately.", "warning: c is ejected. It is avoided by a."},
+		},
 		"an avoided worker": {
 			[]node{withErrors(withSymptoms(alive("a", ran("f", 99, ms12)), mpreg.Symptom{Kind: "down", Function: "f", Summary: "A worker is avoided"}),
 				failure("f", "a", mpreg.Failed, "wrong password", 0))},

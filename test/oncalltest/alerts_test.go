@@ -67,9 +67,12 @@ var rulesFile = testkit.Root("dashboards", "alerts.yml")
 
 type alert struct {
 	name   string
+	labels string // of all its series
 	first  time.Duration
 	series int
 }
+
+func (a alert) isEjection() bool { return strings.Contains(a.labels, `subject="ejection of `) }
 
 // alerts has promtool evaluate the rules. It prints the result of a query only if that is unexpected, so none is expected.
 func (r *recording) alerts(t *testing.T, promtool string) []alert {
@@ -98,15 +101,15 @@ func (r *recording) alerts(t *testing.T, promtool string) []alert {
 	file := filepath.Join(t.TempDir(), "test.yml")
 	testkit.Must(t, errors.Join(err, os.WriteFile(file, text, 0o600)))
 	out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", file).CombinedOutput()
-	found := regexp.MustCompile(`alertname="(\w+)"[^}]*} ([\d.E+]+)`).FindAllStringSubmatch(string(out), -1)
+	found := regexp.MustCompile(`alertname="(\w+)"([^}]*)} ([\d.E+]+)`).FindAllStringSubmatch(string(out), -1)
 	if err != nil && found == nil {
 		t.Fatalf("promtool: %v: %s", err, out)
 	}
 	byName := make(map[string]alert)
 	for _, match := range found {
-		seconds, _ := strconv.ParseFloat(match[2], 64)
+		seconds, _ := strconv.ParseFloat(match[3], 64)
 		at, a := time.Duration(seconds)*second+step, byName[match[1]]
-		byName[match[1]] = alert{match[1], min(at, cmp.Or(a.first, at)), a.series + 1}
+		byName[match[1]] = alert{match[1], a.labels + match[2], min(at, cmp.Or(a.first, at)), a.series + 1}
 	}
 	return slices.SortedFunc(maps.Values(byName), func(a, b alert) int { return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.name, b.name)) })
 }

@@ -15,6 +15,10 @@ var healthy = []scenario{
 	{name: "daily-cycle", healthy: 150 * minute, serve: plain, run: func(w *world) { // from noon to noon, shortened
 		w.load("get", 2*second, func() float64 { return 0.01 + 4*math.Pow(math.Cos(w.minutes()/150*math.Pi), 4) })
 	}},
+	{name: "mixed-hardware", healthy: 40 * minute, run: users,
+		serve: get(func(ctx context.Context, w *world, node, id int) (string, error) {
+			return fmt.Sprint(id), w.work(ctx, either(node == 1, 500*ms, 140*ms), 0.1)
+		})},
 	{name: "bursts", healthy: 40 * minute, serve: plain, run: func(w *world) {
 		w.load("get", 2*second, func() float64 { return either[float64](int(w.minutes())%10 == 9, 20, 1) })
 	}},

@@ -17,6 +17,13 @@ var incidents = []scenario{
 		serve: faulty(func(_ context.Context, _ *world, node int) error {
 			return either(node == 1, errors.New("no space left on device"), nil)
 		})},
+	{name: "throttled-node", healthy: 10 * minute, first: "^get .*node-1", run: users,
+		serve: faulty(func(ctx context.Context, w *world, node int) error {
+			if node != 1 {
+				return nil
+			}
+			return w.work(ctx, 600*ms, 0.3)
+		})},
 	{name: "release-panics", healthy: 10 * minute, first: "^get ", run: users, begin: (*world).deploy, repair: (*world).deploy,
 		serve: release(func(_ context.Context, w *world, _ int) error {
 			if w.chance(0.08) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,15 +86,20 @@ func (sc *scenario) wantOneProblem(t *testing.T) {
 	if len(alerts) == 0 || len(alerts) > 2 {
 		t.Fatalf("got %d alert names, want 1 or 2", len(alerts))
 	}
+	if explained := !isEjection(during[len(during)/2][0]); explained && slices.ContainsFunc(alerts, alert.isEjection) {
+		t.Error("got an alert about an ejection, want only that about its cause")
+	}
 	if delay := alerts[0].first - sc.healthy; delay <= 0 || delay > 15*minute {
 		t.Errorf("got the first alert %v after the start of the incident, want it within 15 minutes", delay)
 	}
 }
 
+func isEjection(p problem) bool { return strings.Contains(p.Title, "is ejected") }
+
 // A score counts views.
 type score struct {
 	listed, critical int
-	right            int // with the incident as their only problem, apart from its effects
+	right            int // with the incident as their only problem, apart from its effects on other functions
 	flips            int // whose severity differs from that of the view before
 }
 
@@ -114,7 +120,8 @@ func (sc *scenario) score(t *testing.T, views [][]problem) (s score) {
 		}
 		previous = severity
 		causes := slices.DeleteFunc(slices.Clone(view), func(p problem) bool { return p.EffectOf != "" })
-		if len(causes) == 1 && incident.MatchString(view[0].Title+". "+view[0].Detail) {
+		repeated := len(view) > 1 && slices.ContainsFunc(view[1:], isEjection)
+		if len(causes) == 1 && !repeated && incident.MatchString(view[0].Title+". "+view[0].Detail) {
 			s.right++
 		}
 		for _, p := range view {

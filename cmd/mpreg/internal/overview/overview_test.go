@@ -2,6 +2,7 @@ package overview
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +61,20 @@ idle\x1b  -         1        0         0      -      -        0       -`
 	}
 	if low := o.Picture(1, 12); len(low) != 12 || !strings.Contains(screen.PlainPicture(low), "and 3 more") {
 		t.Errorf("in 12 rows:\n%s", screen.PlainPicture(low))
+	}
+}
+
+func TestEffectsFoldBeforeAProblemIsHidden(t *testing.T) {
+	for effects, want := range map[int]string{2: "  |   Details.", 8: "  | warning: caller 7 fails\nwarning", 30: "  | 30 effects"} {
+		o := &Overview{Problems: []Problem{{Severity: "critical", Title: "get fails", Detail: "Details."}}}
+		for i := range effects {
+			o.Problems = append(o.Problems, Problem{Severity: "warning", Title: fmt.Sprint("caller ", i, " fails"), Detail: "Details.", Message: "no space", Effect: true})
+		}
+		o.Problems = append(o.Problems, Problem{Severity: "warning", Title: "A certificate expires", Detail: "Replace it."})
+		rows := o.Picture(80, 24)
+		if got := screen.PlainPicture(rows); len(rows) > 24 || !strings.Contains(got, want) || !strings.Contains(got, "Replace it.") {
+			t.Errorf("with %d effects, want %q and the last problem in 24 rows, but got:\n%s", effects, want, got)
+		}
 	}
 }
 

@@ -62,12 +62,18 @@ func (o *Overview) Picture(columns, rows int) []screen.Row {
 	about := cmp.Or(o.Function, screen.MemberCounts(states))
 	picture := []screen.Row{{screen.Bold.Of(cmp.Or(o.Cluster, "mpreg")), screen.Plain.Of(fmt.Sprintf(" · %s · %s calls/s, %s errors/s · %s",
 		about, screen.Amount(o.Calls), screen.Amount(o.Failed), o.Time.Format(time.TimeOnly)))}}
-	sections := [][]screen.Row{o.problemRows(columns), o.nodeRows(columns), o.functionRows(columns)}
+	sections := [][]screen.Row{o.problemRows(columns, wholeEffects), o.nodeRows(columns), o.functionRows(columns)}
 	if o.Function != "" {
 		sections = [][]screen.Row{sections[0], o.errorRows(), sections[1], o.shardRows(columns)}
 	}
 	sections = slices.DeleteFunc(sections, func(s []screen.Row) bool { return len(s) == 0 })
 	heights := shareRows(sections, rows-1-len(sections), len(o.Problems) > 0)
+	for _, form := range []effectsForm{effectTitles, effectCount} { // effects must not push another problem off the screen
+		if len(o.Problems) > 0 && len(sections[0]) > heights[0] {
+			sections[0] = o.problemRows(columns, form)
+			heights = shareRows(sections, rows-1-len(sections), true)
+		}
+	}
 	for i, section := range sections {
 		picture = append(append(picture, nil), shortened(section, heights[i])...)
 	}
@@ -97,10 +103,32 @@ func shareRows(sections [][]screen.Row, left int, urgent bool) []int {
 	return heights
 }
 
-func (o *Overview) problemRows(columns int) []screen.Row {
+// An effectsForm says how much a picture shows of the effects of a problem.
+type effectsForm int
+
+const (
+	wholeEffects effectsForm = iota
+	effectTitles             // a row for each
+	effectCount              // one row for all
+)
+
+func (o *Overview) problemRows(columns int, form effectsForm) []screen.Row {
 	var rows []screen.Row
+	effects := 0 // of the latest cause, so far
 	for i := range o.Problems {
-		rows = append(rows, o.Problems[i].rows(columns)...)
+		p := &o.Problems[i]
+		effects++
+		if !p.Effect {
+			effects = 0
+		}
+		switch {
+		case !p.Effect || form == wholeEffects:
+			rows = append(rows, p.rows(columns)...)
+		case form == effectTitles || effects == 1:
+			rows = append(rows, p.rows(columns)[0])
+		default:
+			rows[len(rows)-1] = screen.Row{screen.Faint.Of(fmt.Sprintf("%s%d effects, which mpreg doctor lists", p.Indent(), effects))}
+		}
 	}
 	if len(rows) > 0 && o.Withheld != "" && o.Function == "" {
 		rows = append(rows, o.withheldRow())
