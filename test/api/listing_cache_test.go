@@ -1,0 +1,130 @@
+package mpreg_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// cacheByArguments is an interceptor that knows nothing of headers.
+func cacheByArguments(next mpreg.Invoker) mpreg.Invoker {
+	var results sync.Map
+	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+		key := fmt.Sprint(inv.Function, inv.Node, inv.Args)
+		if v, ok := results.Load(key); ok {
+			return v.(mpreg.Value), nil
+		}
+		v, err := next(ctx, inv)
+		if err == nil {
+			results.Store(key, v)
+		}
+		return v, err
+	}
+}
+
+func TestListingsBehindACache(t *testing.T) {
+	for name, test := range map[string]struct {
+		server    []mpreg.ServerOption
+		client    []mpreg.ClientOption
+		inProcess bool
+	}{
+		"a node":               {server: []mpreg.ServerOption{mpreg.WithInterceptors(cacheByArguments)}},
+		"an in-process client": {server: []mpreg.ServerOption{mpreg.Intercept(cacheByArguments)}, inProcess: true},
+		"a client":             {client: []mpreg.ClientOption{mpreg.WithInterceptors(cacheByArguments)}},
+		"a client and a node": {
+			server: []mpreg.ServerOption{mpreg.WithInterceptors(cacheByArguments)},
+			client: []mpreg.ClientOption{mpreg.WithInterceptors(cacheByArguments), mpreg.Intercept(cacheByArguments)},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				names := []string{"users.get", "orders.get", "stock.get"}
+				node := mpregtest.NewCluster(t, len(names),
+					mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return test.server }),
+					mpregtest.Setup(func(i int, s *mpreg.Server) error { return s.Register(names[i], func() int { return i }) }),
+				).Node(0)
+				client := node.Client(test.client...)
+				if test.inProcess {
+					client = node.Server().Client()
+				}
+				for _, name := range names {
+					testkit.Must(t, mpreg.Def[func(context.Context) (int, error)](name).Check(t.Context(), client))
+				}
+				wantListings(t, client.With(mpreg.Header("mpreg.call.prefix", "orders.")), 2, 1)
+				wantListings(t, client.With(mpreg.Header("mpreg.call.prefix", "billing.")), 1, 0)
+				wantListings(t, client.With(mpreg.Header("mpreg.call.catalogs", "*")), 3, 0)
+				wantListings(t, client, 3, 3)
+			})
+		})
+	}
+}
+
+// wantListings checks the numbers of members and of their functions in mpreg.peers. Unless the members are listed without their
+// functions, mpreg.functions must agree.
+func wantListings(t *testing.T, client *mpreg.Client, wantMembers, wantFunctions int) {
+	t.Helper()
+	members, err := mpreg.Call[[]mpreg.Member](t.Context(), client, "mpreg.peers")
+	testkit.Must(t, err)
+	offered := 0
+	for _, m := range members {
+		offered += len(m.Functions)
+	}
+	if len(members) != wantMembers || offered != wantFunctions {
+		t.Errorf("got %d members with %d functions, want %d with %d", len(members), offered, wantMembers, wantFunctions)
+	}
+	functions, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), client, "mpreg.functions")
+	testkit.Must(t, err)
+	if offered > 0 && len(functions) != wantFunctions {
+		t.Errorf("got %d functions, want %d", len(functions), wantFunctions)
+	}
+}
+
+func TestOnlyListingsGetAnotherArgument(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got []int
+		count := mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				got = append(got, len(inv.Args))
+				return next(ctx, inv)
+			}
+		})
+		client := mpregtest.NewCluster(t, 1).Client().With(count)
+		narrow := client.With(mpreg.Header("mpreg.call.prefix", "a"))
+		lookalike := map[string]any{"mpreg.headers": map[string]any{}}
+		echoed, err := mpreg.Call[map[string]any](t.Context(), narrow, "echo", lookalike)
+		if err != nil || len(echoed) != 1 {
+			t.Errorf("got %v, %v, want the argument of echo", echoed, err)
+		}
+		for _, c := range []*mpreg.Client{client, narrow} {
+			_, err := c.Call(t.Context(), "mpreg.functions")
+			testkit.Must(t, err)
+		}
+		if fmt.Sprint(got) != "[1 0 1]" {
+			t.Errorf("echo, a whole listing and a narrow one had %v arguments, want [1 0 1]", got)
+		}
+	})
+}
+
+func TestInterceptorSendsAListingThroughAnotherClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("price", func() int { return 1 })
+		backup := node.Client()
+		client := node.Client(mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				var args []any
+				for _, arg := range inv.Args {
+					args = append(args, arg)
+				}
+				return backup.Call(ctx, inv.Function, args...)
+			}
+		}))
+		testkit.Must(t, mpreg.Def[func(context.Context) (int, error)]("price").Check(t.Context(), client))
+	})
+}
