@@ -136,3 +136,31 @@ func TestTokenFuncAloneGuardsJoining(t *testing.T) {
 		}
 	})
 }
+
+func TestFailingTokenFuncIsAskedLessOften(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var isBroken atomic.Bool
+		var calls atomic.Int64
+		mpregtest.NewCluster(t, 1, onAllNodes(mpreg.WithTokenFunc(func(context.Context) (string, error) {
+			calls.Add(1)
+			if isBroken.Load() {
+				return "", errVaultDown
+			}
+			return "token", nil
+		})))
+		callsInAMinute := func() int64 {
+			testkit.Pass(30 * time.Second)
+			before := calls.Load()
+			testkit.Pass(time.Minute)
+			return calls.Load() - before
+		}
+		isBroken.Store(true)
+		if got := callsInAMinute(); got < 6 || got > 25 {
+			t.Errorf("a failing function got %d calls in a minute, want one every few seconds", got)
+		}
+		isBroken.Store(false)
+		if got := callsInAMinute(); got < 59 {
+			t.Errorf("after its recovery, the function got %d calls in a minute, want one each second", got)
+		}
+	})
+}
