@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -121,5 +122,13 @@ func TestPreflightAllowsRequestHeaders(t *testing.T) {
 	const want = "Authorization, Content-Type, Content-Encoding, Traceparent, Tracestate, mpreg-header-tenant"
 	if got := response.Header.Get("Access-Control-Allow-Headers"); response.StatusCode != http.StatusNoContent || got != want {
 		t.Errorf("status %d, allowed headers %q", response.StatusCode, got)
+	}
+}
+
+func TestMountedServerNamesItsHTTPHandler(t *testing.T) {
+	response := httptest.NewRecorder()
+	nodetest.NewServer(t, mpreg.Config{}).ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/call/echo", nil))
+	if response.Code != http.StatusUpgradeRequired || !strings.Contains(response.Body.String(), "Server.HTTP") {
+		t.Errorf("got %d %s, want status 426 with the remedy", response.Code, response.Body)
 	}
 }
