@@ -97,6 +97,11 @@ func TestFanOutStatusByHTTP(t *testing.T) {
 	}{
 		{s, "/run?envelope=maybe", completeRun, 400, `invalid envelope value \"maybe\"`},
 		{s, "/call/echo?envelope", "1", 400, "envelope applies only to POST /run"},
+		{s, "/call/size?each=shard=a*&require_shards=1", "", 200, "[7]"},
+		{s, "/call/size?require_shards=2&each=shard=a*", "", 503, `"required_shards":2`},
+		{s, "/call/size?each=shard=a*&require_shards=0", "", 400, "use the number of all shards"},
+		{s, "/call/size?require_shards=1", "", 400, "applies only to /call with each"},
+		{s, "/run?require_shards=1", completeRun, 400, "applies only to /call with each"},
 		{s, "/run", strings.Replace(completeRun, ":1}", ":2}", 1), 503, `"required_shards":2`},
 		{s, "/run", strings.Replace(mapOver("250001", "echo"), `,"optional":{"fallback":0}`, "", 1), 413, `"limit":"elements"`},
 		{small, "/run", mapOver("1000", "missing"), 200, `{"m":[0,0,`},

@@ -143,3 +143,31 @@ func TestWhileOwner(t *testing.T) {
 		}
 	})
 }
+
+func Example_guideNumberOfShards() {
+	server, failure := mpreg.NewServer(mpreg.Config{}, quiet)
+	check(failure)
+	defer serveUntilStopped(server)()
+	client, total := server.Client(), 2
+	server.MustRegister("search.shards", func() int { return total })
+	server.MustRegister("search", func(string) int { return 1 }, "shard=1")
+	search := func() error {
+		n, err := mpreg.Call[int](ctx, client, "search.shards")
+		if err != nil {
+			return err
+		}
+		r := mpreg.NewRequest()
+		hits := r.Add("search", "go").AtEach("shard=*").RequireShards(n)
+		resp, err := client.Do(ctx, r)
+		if err == nil {
+			fmt.Println(resp.ShardsOf(hits))
+		}
+		return err
+	}
+	fmt.Println(errors.Is(search(), mpreg.Unavailable))
+	server.MustRegister("search", func(string) int { return 2 }, "shard=2")
+	check(search())
+	// Output:
+	// true
+	// [shard=1 shard=2]
+}

@@ -105,7 +105,7 @@ class Command(Reference, Generic[T_co]):
         """Calls the function once for each loc, or each match of a pattern such as "shard=*".
 
         The result is the list of the calls' results. With require_shards, the command fails unless it finds at
-        least that many shards and none is missing.
+        least that many shards. Pass the number of all shards, because a lower one lets a lost shard pass.
         """
         if not locs:
             raise ValueError("at_each needs at least one loc or pattern")
