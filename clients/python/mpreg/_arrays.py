@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
+import enum
+import functools
 import itertools
 import math
 import operator
@@ -50,8 +53,51 @@ def from_numpy(array: Any) -> Array | None:
     if tag is None and array.dtype.kind != "b":
         return None
     # Unlike tobytes, numpy's allocator asks for huge pages, which makes a large copy several times faster.
-    copy = numpy.array(array, _format(tag), order="C")
-    return Array(array.shape, tag, copy.reshape(-1).view("u1").data)
+    data = numpy.array(array, _format(tag), order="C")
+    return Array(array.shape, tag, data.reshape(-1).view("u1").data)
+
+
+def is_binary(value: Any) -> bool:
+    """Reports whether a value is an array that travels with its element type."""
+    numpy = imported_numpy()
+    if not numpy or not isinstance(value, numpy.ndarray) or hasattr(value, "mask"):
+        return False
+    return value.ndim > 0 and value.dtype.kind in "biuf" and value.dtype.itemsize <= 8
+
+
+def find(value: Any) -> list[Any]:
+    """Returns the arrays in a value that consists of dicts, lists and tuples."""
+    if isinstance(value, dict | list | tuple):
+        parts = value.values() if isinstance(value, dict) else value
+        return [array for part in parts if type(part) not in (int, float, str) for array in find(part)]
+    return [value] if hasattr(value, "__array_interface__") else []
+
+
+class Placeholder(enum.Enum):
+    """Stands for the list of an array's elements. It has no list operations, so code that uses the elements fails."""
+
+    LIST = "\0the elements of an array"
+
+
+def with_stand_ins(value: Any) -> Any:
+    """Returns a copy of a value in which tolist returns Placeholder.LIST for each array."""
+    if is_binary(value):
+        stand_in = value.view(_stand_in_class())
+        stand_in.tolist = lambda: Placeholder.LIST  # not in the class, because a slice must list its own elements
+        return stand_in
+    if type(value) is dict:
+        return {key: with_stand_ins(part) for key, part in value.items()}
+    if type(value) in (list, tuple):
+        return type(value)(map(with_stand_ins, value))
+    if hasattr(value, "__pydantic_validator__") or dataclasses.is_dataclass(value):
+        value = copy.copy(value)
+        vars(value).update(with_stand_ins(vars(value)))
+    return value
+
+
+@functools.cache
+def _stand_in_class() -> type:
+    return type("StandIn", (load_numpy().ndarray,), {})
 
 
 def cast(value: Any, dtype: Any) -> Any:

@@ -37,7 +37,7 @@ class Definition:
 
         result = self._signature.return_annotation
         if translator.is_stream(result):
-            self.item = translator.stream_item(result)
+            self.item = translator.translate(translator.item_annotation(result))
             self.result = null_as_empty(collection(list, self.item), list)
         else:
             self.item = self.result = translator.translate(result)

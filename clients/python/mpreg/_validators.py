@@ -24,6 +24,7 @@ class Compiled:
     write: Callable[[Any], Any] | None = None  # returns a value in its declared form, if the annotation has one
     parses: bool = False  # validate reads that form, so that text need not be base64
     decodes_bytes: bool = False  # validate decodes even bytes, as for pydantic.Base64Bytes
+    written: Callable[[dict[str, Any]], dict[str, Any]] = dict  # returns what write makes of a JSON Schema
 
 
 def has_rules(marked: Any) -> bool:
@@ -93,13 +94,38 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
         if all(map(_is_for_version_1, marked)):
             return Compiled(_version_1_validator(pydantic, annotation))
         adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
-        if encoded := _serializers.encodes_bytes(adapter):  # which would be encoded twice
-            adapter = _adapter(annotation, "utf8")
+        reader = _serializers.SchemaReader(adapter.core_schema)
+        if encoded := any(map(_serializers.has_encoder, reader.nodes(adapter.core_schema))):
+            adapter = _adapter(annotation, "utf8")  # or the bytes would be encoded twice
+        schema = adapter.core_schema
+        validate = functools.partial(_validate_only_element, _keeping_undeclared_keys(schema))
     except Exception:  # building a schema runs the annotation's own code
         return None
-    form, parses = _serializers.annotation_forms(adapter)
+    form = reader.form(schema, {})
     write = functools.partial(_serializers.dump_annotated, adapter, form) if form > form.NESTED else None
-    return Compiled(functools.partial(_validate_only_element, adapter.validator), write, parses, encoded)
+    element = next(node for node in reader.nodes(schema.get("schema", schema)) if "items_schema" in node)
+    written = functools.partial(reader.written, element["items_schema"][0], config={})
+    return Compiled(validate, write, reader.reads_back(schema, {}), encoded, written)
+
+
+def _keeping_undeclared_keys(schema: Any) -> Any:
+    """Returns a validator with which a TypedDict keeps its undeclared keys, as it does without pydantic.
+
+    pydantic's own setting for that would also turn the unknown fields of a dataclass into attributes.
+    """
+    schema = copied(schema)  # models share its nodes
+    for node in _serializers.SchemaReader(schema).nodes(schema):
+        is_configured = node.get("extra_behavior") == "forbid" or node.get("config", {}).get("extra_fields_behavior")
+        if node["type"] == "typed-dict" and not is_configured:
+            node["extra_behavior"] = "allow"
+    return importlib.import_module("pydantic_core").SchemaValidator(schema)
+
+
+def copied(value: Any) -> Any:
+    """Copies the dicts and lists in a value."""
+    if type(value) is dict:
+        return {key: copied(part) for key, part in value.items()}
+    return list(map(copied, value)) if type(value) is list else value
 
 
 def _is_for_version_1(marked: Any) -> bool:
@@ -156,9 +182,9 @@ def _survives_json(value: Any) -> bool:
 class Summary(ValueError):
     """A shortened ValidationError. undecodable is the path to a value of the wrong type, if that is the cause."""
 
-    def __init__(self, message: str, undecodable: list[str] | None = None) -> None:
+    def __init__(self, message: str, codes: set[str], undecodable: list[str] | None = None) -> None:
         super().__init__(message)
-        self.undecodable = undecodable
+        self.codes, self.undecodable = codes, undecodable
 
 
 def summarized(error: Exception, skip: int = 0) -> Exception:
@@ -168,10 +194,20 @@ def summarized(error: Exception, skip: int = 0) -> Exception:
     errors = error.errors()
     reasons = (f"{'.'.join(map(str, e['loc'][skip:]))}: {e['msg']}" for e in errors[:_MAX_REASONS])
     message = "; ".join(reason.removeprefix(": ") for reason in reasons)
+    codes = {e["type"] for e in errors}
     # If one member of a union fails validation, pydantic also reports the wrong type for each of the others.
-    if not errors or not all(_is_wrong_type(e["type"]) for e in errors):
-        return Summary(message)
-    return Summary(message, [str(step) for step in errors[0]["loc"][skip:]])
+    if not errors or not all(map(_is_wrong_type, codes)):
+        return Summary(message, codes)
+    return Summary(message, codes, [str(step) for step in errors[0]["loc"][skip:]])
+
+
+def may_need_instances(error: Exception) -> bool:
+    """Reports whether validation may have failed only because it got a dict in place of an instance."""
+    error = summarized(error)
+    if not isinstance(error, Summary):
+        return isinstance(error, AttributeError)
+    is_rejected_by_validator = not error.codes.isdisjoint({"value_error", "assertion_error"})
+    return not is_rejected_by_validator and ("is_instance_of" in error.codes or any(map(_is_wrong_type, error.codes)))
 
 
 def _is_wrong_type(code: str) -> bool:

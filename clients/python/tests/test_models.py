@@ -1,0 +1,431 @@
+"""pydantic finishes, builds and writes a model. mpreg only carries its bytes and arrays in binary."""
+
+import dataclasses
+import datetime
+import math
+import sys
+import types
+import unittest
+import warnings
+from decimal import Decimal
+from typing import Annotated, Any, Generic, Literal, TypeVar
+
+import mpreg
+from mpreg import _values
+from mpreg._signature import ArgumentError, Signature
+from mpreg._typed import Definition
+
+from .test_fidelity import convert, needs_pydantic_2, numpy, pydantic, sent
+
+if hasattr(pydantic, "AliasChoices"):
+    from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, PlainSerializer, RootModel
+    from pydantic.alias_generators import to_camel
+    from typing_extensions import TypedDict
+
+    Hex = Annotated[
+        bytes,
+        BeforeValidator(lambda value: bytes.fromhex(value) if isinstance(value, str) else value),
+        PlainSerializer(lambda data: data.hex(), when_used="json"),
+    ]
+    Masked = Annotated[str, PlainSerializer(lambda _: "****", when_used="json")]
+
+    class Card(BaseModel):
+        number: Masked = "1234"
+
+    class Arrays(BaseModel, arbitrary_types_allowed=True):
+        pass
+
+
+T = TypeVar("T")
+CODECS = ("json", "cbor") if _values.cbor_available() else ("json",)
+needs_arrays = unittest.skipUnless(numpy and _values.cbor_available(), "needs numpy and cbor2")
+
+
+def received(value, codec):
+    """Returns a value as its receiver decodes it."""
+    message = _values.encode_answer("u", "answer", _values.snapshot(value, ""), attach=codec == "cbor")
+    return _values.decode(message if isinstance(message, str) else b"".join(message.pieces))["answer"]
+
+
+def returning(annotation):
+    def f(): ...
+
+    f.__annotations__ = {"return": annotation}
+    return f
+
+
+def in_json(serializer, **options):
+    return PlainSerializer(serializer, when_used="json", **options)
+
+
+def model_of(annotation, base=None):
+    return pydantic.create_model("Model", __base__=base, f=(annotation, ...))
+
+
+@needs_pydantic_2
+class UnfinishedModelTest(unittest.TestCase):
+    def load(self, source, field):
+        """Runs source in a new module, where pydantic looks up the names of later classes."""
+        module = types.ModuleType("unfinished")
+        vars(module).update(BaseModel=BaseModel, __name__=module.__name__, F=field, pydantic=pydantic)
+        sys.modules[module.__name__] = module
+        self.addCleanup(sys.modules.pop, module.__name__, None)
+        exec(source, vars(module))
+        return module
+
+    def test_declared_bytes(self):
+        later = "\nclass Later(BaseModel): pass"
+        dataclass = "@pydantic.dataclasses.dataclass"
+        for source in [
+            "class Model(BaseModel):\n f: F\n later: 'Later | None' = None" + later,
+            "class Model(BaseModel):\n f: 'Later'\nLater = F",
+            "class Model(BaseModel, defer_build=True): f: F",
+            dataclass + "\nclass Model:\n f: F\n later: 'Later | None' = None" + later,
+            dataclass + "(config={'defer_build': True})\nclass Model: f: F",
+        ]:
+            for field, text in (Hex, "74657374"), (pydantic.Base64Bytes, "dGVzdA=="):
+                with self.subTest(source, text=text):
+                    self.assertEqual(convert(self.load(source, field).Model, {"f": text}).f, b"test")
+                    outer = model_of(list[self.load(source, field).Model])
+                    got = convert(outer, {"f": [{"f": text}]})
+                    self.assertEqual((got.f[0].f, sent(got)["f"][0]["f"].strip()), (b"test", text))
+
+    def test_class_that_is_defined_after_the_function_was_read(self):
+        module = self.load("class Model(BaseModel):\n f: F\n later: 'Later | None' = None", Hex)
+        definition = Definition(returning(module.Model))
+        module.Later = int
+        self.assertEqual(definition.read_result({"f": "74657374"}).f, b"test")
+
+    def test_class_that_only_its_parent_can_finish(self):
+        class Child(BaseModel):
+            digest: Hex
+            parent: "Parent | None" = None
+
+        class Parent(BaseModel):
+            child: Child
+
+        got = convert(Parent, {"child": {"digest": "74657374"}})
+        self.assertEqual((got.child.digest, sent(got)["child"]["digest"]), (b"test", "74657374"))
+
+    def test_base_model_stays_unfinished(self):
+        self.assertEqual(sent(model_of(BaseModel | None)(f=None)), {"f": None})
+        self.assertFalse(BaseModel.__pydantic_complete__)
+
+    def test_root_model(self):
+        for field, text in (Hex, "74657374"), (pydantic.Base64Bytes, "dGVzdA=="):
+            self.assertEqual(convert(RootModel[field], text).root, b"test")
+            self.assertEqual(convert(RootModel[dict[str, field]], {"k": text}).root, {"k": b"test"})
+            self.assertEqual(convert(model_of(RootModel[list[field]]), {"f": [text]}).f.root, [b"test"])
+        self.assertEqual(convert(RootModel[bytes], "dGVzdA==").root, b"test")
+
+    def test_bytes_beside_a_declared_form_are_base64(self):
+        pair = tuple[Annotated[Masked, BeforeValidator(lambda text: text.strip())], bytes]
+        self.assertEqual(convert(RootModel[pair], ["1", "dGVzdA=="]).root, ("1", b"test"))
+        self.assertEqual(convert(model_of(pair), {"f": ["1", "dGVzdA=="]}).f, ("1", b"test"))
+
+
+@needs_pydantic_2
+class ValidatorInputTest(unittest.TestCase):
+    def test_recursive_model(self):
+        for data in bytes, str:
+
+            class Folder(BaseModel):
+                private: bool = False
+                icon: data | None = None
+                children: list["Folder"] = []
+
+                @pydantic.model_validator(mode="before")
+                @classmethod
+                def inherit(cls, values):
+                    for child in values.get("children", []):
+                        if isinstance(child, dict):
+                            child.setdefault("private", values.get("private", False))
+                    return values
+
+            for strict in False, True:
+                got = convert(Folder, {"private": True, "children": [{"icon": "", "children": [{}]}]}, strict)
+                self.assertTrue(got.children[0].children[0].private)
+
+    def test_validator_gets_dicts(self):
+        class Box(BaseModel, Generic[T]):
+            f: T
+
+        seen = []
+        look = BeforeValidator(lambda parts: seen.append(parts) or parts)
+        plain = dataclasses.make_dataclass("Plain", [("f", bytes)])
+        checked = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Checked", [("f", bytes)]))
+        for part in model_of(bytes), Box[bytes], plain, checked, model_of(bytes) | model_of(list[int]) | str:
+            field = Annotated[list[part], look]
+            holder = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Holder", [("f", field)]))
+            parts = [{"f": "/w=="}]
+            for annotation, value in (field, parts), (model_of(field), {"f": parts}), (holder, {"f": parts}):
+                with self.subTest(annotation, part=part):
+                    seen.clear()
+                    got = convert(annotation, value)
+                    self.assertEqual((seen, getattr(got, "f", got)[0].f), ([[{"f": b"\xff"}]], b"\xff"))
+
+    def test_rejection_is_not_evaded_with_instances(self):
+        def reject_dict(part):
+            if isinstance(part, dict):
+                raise ValueError("forbidden")
+            return part
+
+        outer = model_of(Annotated[model_of(bytes), BeforeValidator(reject_dict)])
+        self.assertRaisesRegex(ArgumentError, "forbidden", convert, outer, {"f": {"f": ""}})
+
+    def test_validator_that_needs_an_instance_still_gets_one(self):
+        outer = model_of(Annotated[model_of(bytes), BeforeValidator(lambda part: part.model_copy())])
+        self.assertEqual(convert(outer, {"f": {"f": "/w=="}}).f.f, b"\xff")
+
+    def test_union_decodes_only_the_bytes_of_the_member_that_fits(self):
+        for binary_tag, text_tag, tag in (Literal["a"], Literal["b"], "b"), (int, str, "b"):
+            binary = pydantic.create_model("Binary", tag=(binary_tag, ...), f=(bytes, ...))
+            text = pydantic.create_model("Text", tag=(text_tag, ...), f=(str, ...))
+            got = convert(model_of(binary | text), {"f": {"tag": tag, "f": "YWJj"}})
+            self.assertEqual(got.f, text(tag=tag, f="YWJj"))
+
+    def test_bytes_in_a_set_of_models(self):
+        class Key(BaseModel, frozen=True):
+            f: bytes
+
+        self.assertEqual(convert(model_of(set[Key]), {"f": [{"f": "/w=="}]}).f, {Key(f=b"\xff")})
+
+    def test_strict_model_with_bytes(self):
+        class Strict(BaseModel, strict=True):
+            pass
+
+        point = dataclasses.make_dataclass("Point", [("day", datetime.date), ("data", bytes)])
+        outer = model_of(tuple[point, model_of(datetime.timedelta, Strict)], Strict)
+        got, wait = convert(outer, {"f": [{"day": "2020-02-24", "data": "/w=="}, {"f": "PT1S"}]}).f
+        self.assertEqual((got, wait.f.seconds), (point(datetime.date(2020, 2, 24), b"\xff"), 1))
+
+    def test_bad_leaf_of_a_deep_union(self):
+        class Tree(BaseModel):
+            data: bytes = b""
+            n: int = Field(0, le=9)
+            child: "Tree | str" = ""
+
+        tree = {"n": 99}
+        for _ in range(30):  # it would not finish if each level doubled the work
+            tree = {"child": tree}
+        self.assertRaises(ArgumentError, convert, Tree, tree)
+
+
+class NullTest(unittest.TestCase):
+    def test_only_a_strict_function_gets_an_empty_container(self):
+        for annotation, empty in (list[int], []), (dict[str, int], {}), (bytes, b""), (list[int] | None, None):
+            self.assertEqual(convert(annotation, None, strict=True), empty)
+            self.assertIsNone(convert(annotation, None, strict=False))
+
+    def test_item_of_an_input_stream(self):
+        def total(rows: mpreg.Input[list[int]]): ...
+
+        self.assertEqual(Signature(total, False).input.item.apply(None, strict=True), [])
+
+    @unittest.skipUnless(pydantic, "needs pydantic")
+    def test_model(self):
+        fields = {"tags": list[str], "meta": dict[str, str], "data": bytes, "unset": list[str] | None}
+        model = pydantic.create_model("Document", **{name: (hint, ...) for name, hint in fields.items()})
+        outer = pydantic.create_model("Outer", parts=(list[model], ...))
+        for strict in False, True:
+            (got,) = convert(outer, {"parts": [dict.fromkeys(fields)]}, strict).parts
+            self.assertEqual((got.tags, got.meta, got.data, got.unset), ([], {}, b"", None))
+
+    @needs_pydantic_2
+    def test_pydantic_dataclass(self):
+        document = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Document", [("tags", list[str])]))
+        self.assertEqual(convert(document, {"tags": None}, strict=False), document([]))
+
+    @needs_pydantic_2
+    def test_validator_that_handles_null_gets_it(self):
+        model = model_of(Annotated[bytes, BeforeValidator(lambda data: b"unset" if data is None else data)])
+        self.assertEqual(convert(model, {"f": None}).f, b"unset")
+
+    @needs_pydantic_2
+    def test_validator_changes_a_value_once(self):
+        class Price(BaseModel):
+            cents: int
+            tags: list[str]
+
+            @pydantic.model_validator(mode="before")
+            @classmethod
+            def scale(cls, values):
+                values["cents"] *= 100
+                return values
+
+        self.assertEqual(convert(Price, {"cents": 1, "tags": None}).cents, 100)
+        self.assertEqual(convert(model_of(list[Price]), {"f": [{"cents": 1, "tags": None}]}).f[0].cents, 100)
+
+
+@needs_pydantic_2
+class KeyTest(unittest.TestCase):
+    def test_mask_and_bytes_below_an_alias(self):
+        class Camel(BaseModel, alias_generator=to_camel, populate_by_name=True):
+            pass
+
+        fields = {"credit_card": Card, "card_scan": bytes}
+        for part in TypedDict("Part", fields), dataclasses.make_dataclass("Part", fields.items()):
+            model = model_of(list[part], Camel)
+            value = model(f=[part(credit_card=Card(), card_scan=b"\xff")])
+            for codec in CODECS:
+                with self.subTest(part, codec=codec), self.assertNoLogs("mpreg"):
+                    data = received(value, codec)
+                    self.assertEqual(next(iter(data["f"][0].values())), {"number": "****"})
+                    want = part(credit_card=Card(number="****"), card_scan=b"\xff")
+                    self.assertEqual(convert(model, data).f, [want])
+
+    def test_mask_in_a_set_and_in_undeclared_fields(self):
+        class Number(RootModel[Masked], frozen=True):
+            pass
+
+        class Open(BaseModel, extra="allow"):
+            __pydantic_extra__: dict[str, Masked]
+
+        self.assertEqual(sent(model_of(set[Number])(f=["1234"])), {"f": ["****"]})
+        self.assertEqual(sent(Open(card="1234")), Open(card="1234").model_dump(mode="json"))
+
+    def test_undeclared_field_with_the_name_of_an_aliased_one(self):
+        class Open(BaseModel, extra="allow"):
+            card: Card = Field(alias="creditCard")
+
+        self.assertEqual(sent(Open(creditCard=Card(), card=1))["creditCard"], {"number": "****"})
+
+    def test_typed_dict_under_a_constraint_keeps_undeclared_keys(self):
+        class Labels(TypedDict):
+            name: str
+
+        value = {"name": "a", "extra": 1}
+        for strict in False, True:
+            self.assertEqual(convert(Annotated[Labels, AfterValidator(lambda d: d)], value, strict), value)
+            self.assertEqual(convert(Annotated[list[Labels], Field(max_length=1)], [value], strict), [value])
+        self.assertEqual(convert(model_of(Labels), {"f": value}).f, {"name": "a"})
+
+    def test_other_classes_under_a_constraint_do_not(self):
+        class Closed(TypedDict):
+            __pydantic_config__ = pydantic.ConfigDict(extra="forbid")
+            name: str
+
+        point = dataclasses.make_dataclass("Point", [("name", str)])
+        values = [{"name": "a", "extra": 1}]
+        self.assertRaises(ArgumentError, convert, Annotated[list[Closed], Field(max_length=1)], values)
+        self.assertEqual(vars(convert(Annotated[list[point], Field(max_length=1)], values)[0]), {"name": "a"})
+
+
+@needs_pydantic_2
+@needs_arrays
+class ArrayTest(unittest.TestCase):
+    def models(self, serializer):
+        """Yields a model for each way to declare a serializer for the field f."""
+
+        class Method(Arrays):
+            f: numpy.ndarray
+
+            @pydantic.field_serializer("f", when_used="json")
+            def write(self, array):
+                return serializer(array)
+
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")  # json_encoders is deprecated
+
+            class Encoders(Arrays, json_encoders={numpy.ndarray: serializer}):
+                f: numpy.ndarray
+
+        by_mode = PlainSerializer(lambda array, info: serializer(array) if info.mode == "json" else array)
+        yield from (Method, Encoders)
+        for rule in in_json(serializer), by_mode:
+            yield model_of(Annotated[numpy.ndarray, rule], Arrays)
+
+    def test_listed_array_keeps_its_elements(self):
+        unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
+        for model in unbound, *self.models(lambda array: array.tolist()):
+            for array in numpy.uint8([[200, 100]]), numpy.float32([0.5, math.nan]), numpy.zeros((0, 2), "i2"):
+                with self.subTest(model.__name__, array=array):
+                    outer = model_of(dict[str, list[model]])
+                    got = convert(outer, received(outer(f={"k": [model(f=array)]}), "cbor")).f["k"][0].f
+                    self.assertEqual((got.dtype, got.shape, got.tobytes()), (array.dtype, array.shape, array.tobytes()))
+
+    def test_elements_are_not_listed(self):
+        lists = []
+        record = in_json(lambda array: lists.append(array.tolist()) or lists[-1])
+        model = model_of(list[Annotated[numpy.ndarray, record]], Arrays)
+        self.assertEqual(received(model(f=[numpy.uint8([1])]), "cbor")["f"][0].dtype, "uint8")
+        self.assertNotIn([1], lists)
+
+    def test_equal_list_is_the_same_form(self):
+        for model in self.models(lambda array: [int(n) for n in array]):
+            self.assertEqual(received(model(f=numpy.uint8([200])), "cbor")["f"].dtype, "uint8")
+
+    def test_any_other_form_wins(self):
+        array = numpy.array([[1.25, 2.5], [3.0, math.nan]])
+        for serializer, want in [
+            (lambda a: a[0].tolist(), [1.25, 2.5]),
+            (lambda a: a.tolist()[:1], [[1.25, 2.5]]),
+            (lambda a: numpy.nan_to_num(a).T.tolist(), [[1.25, 3.0], [2.5, 0.0]]),
+            (lambda a: numpy.where(numpy.isnan(a), None, a).tolist(), [[1.25, 2.5], [3.0, None]]),
+            (lambda a: a.tolist() if a.size < 4 else "large", "large"),
+            (lambda a: str(a.tolist()), "[[1.25, 2.5], [3.0, nan]]"),
+        ]:
+            for model in self.models(serializer):
+                with self.subTest(model.__name__, want=want):
+                    self.assertEqual(received(model(f=array), "cbor"), {"f": want})
+
+    def test_array_without_a_binary_form_is_listed(self):
+        for model in self.models(numpy.ndarray.tolist):
+            self.assertEqual(sent(model(f=numpy.array(["2020-02-24"], "datetime64[D]"))), {"f": ["2020-02-24"]})
+
+    def test_mask_applies_beside_a_listed_array(self):
+        for serializer in numpy.ndarray.tolist, lambda array: array.tolist():
+            model = model_of(tuple[Annotated[numpy.ndarray, in_json(serializer)], Card], Arrays)
+            array, card = received(model(f=(numpy.uint8([200]), Card())), "cbor")["f"]
+            self.assertEqual((array.dtype, card), ("uint8", {"number": "****"}))
+
+
+@needs_pydantic_2
+class ResultSchemaTest(unittest.TestCase):
+    def schema(self, annotation):
+        return Signature(returning(annotation), False).schema()["result"]
+
+    def test_has_the_type_that_is_sent(self):
+        text = Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)]
+        string = {"type": "string"}
+        for annotation, want in [
+            (text, string),
+            (text | None, {"type": ["string", "null"]}),
+            (list[text], {"type": "array", "items": string}),
+            (dict[str, text], {"type": "object", "additionalProperties": string}),
+            (TypedDict("Part", {"k": text}), {"type": "object", "properties": {"k": string}, "required": ["k"]}),
+            (RootModel[text], string),
+            (Annotated[datetime.datetime, in_json(lambda t: t.timestamp(), return_type=float)], {"type": "number"}),
+            (Annotated[Decimal, in_json(lambda d: f"{d:f}")], {}),
+            (Annotated[Card, in_json(lambda card: card.number, return_type=str)], string),
+            (Masked, string),
+            (pydantic.SerializeAsAny[Card], self.schema(Card)),
+            (Annotated[datetime.date, in_json(lambda d: d, return_type=datetime.date)], self.schema(datetime.date)),
+            (Decimal, {"type": "number"}),
+        ]:
+            with self.subTest(annotation):
+                self.assertEqual(self.schema(annotation), want)
+                self.assertEqual(self.schema(list[model_of(annotation)])["items"]["properties"]["f"], want)
+
+    def test_serializer_of_a_whole_model(self):
+        class Text(BaseModel):
+            n: int
+
+            @pydantic.model_serializer
+            def write(self) -> str: ...
+
+        class Wrapped(BaseModel):
+            n: int
+            card: Card | Text
+
+            @pydantic.model_serializer(mode="wrap")
+            def write(self, default) -> dict[str, Any]: ...
+
+        self.assertEqual(self.schema(Text), {"type": "string"})
+        members = [self.schema(Card), {"type": "string"}]
+        self.assertEqual(self.schema(Wrapped)["properties"], {"n": {"type": "integer"}, "card": {"anyOf": members}})
+
+    def test_argument_keeps_its_type(self):
+        def pay(price: model_of(Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)])): ...
+
+        self.assertEqual(Signature(pay, False).schema()["params"][0]["properties"], {"f": {"type": "number"}})
