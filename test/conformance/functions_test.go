@@ -70,6 +70,7 @@ func functions(h goHost, p *probes) map[string]function {
 		"verbatim": {fn: s.verbatim},
 		"receipt":  {fn: s.receipt},
 		"numbers":  {fn: s.numbers},
+		"size":     {fn: s.size},
 
 		"shard":    {fn: s.shard, locs: shards},
 		"last-loc": {fn: s.lastLoc, locs: shards},

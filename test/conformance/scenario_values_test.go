@@ -163,6 +163,14 @@ func ownMethods(c *cell) {
 	c.wantResult(c.do(call("numbers", sent)), []int{10, 20, 8080, 0})
 }
 
+func (service) size(_ context.Context, tags []string, counts map[string]int) (int, error) {
+	return len(tags) + len(counts), nil
+}
+
+func nilContainers(c *cell) {
+	c.wantResult(c.do(call("size", []string(nil), map[string]int(nil))), 0)
+}
+
 func (service) verbatim(_ context.Context, v specimen.Verbatim) (specimen.Verbatim, error) {
 	return v, nil
 }

@@ -69,6 +69,7 @@ var scenarios = []scenario{
 	{"values/round-trip", roundTrip, "Large integers, Unicode, null and nested values arrive unchanged."},
 	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
 	{"values/own-types", ownMethods, "Enum keys, whole floats and inner objects without a known field fit the function's types."},
+	{"values/nil", nilContainers, "A nil slice or map fits a parameter that is a list or a map."},
 	{"values/exact-json", exactJSON, "A value that CBOR would change, such as `12.50`, arrives unchanged in a call and in a graph."},
 	{"values/mixed", mixedValue, "In a value that needs CBOR, a decimal stays a number and a ranking keeps its order."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
@@ -220,7 +221,7 @@ var exclusions = []exclusion{
 	},
 	{[]string{"values/mixed"}, []string{worker, pythonWorker, javascriptWorker}, "The result is a Go type with marshal methods."},
 	{
-		[]string{"values/own-types", "graph/http-status"},
+		[]string{"values/own-types", "values/nil", "graph/http-status"},
 		[]string{worker, javascriptWorker}, "The worker does not convert arguments.",
 	},
 	{

@@ -60,6 +60,9 @@ def pure_functions():
     def numbers(d: Deployment) -> list[int]:
         return [d.pods[1], d.pods[2], int(d.port), d.status.ready]
 
+    def size(tags: list[str], counts: dict[str, int]) -> int:
+        return len(tags) + len(counts)
+
     def repeat(text: str, n: int) -> str:
         if n < 0:
             raise ValueError("negative count")
@@ -80,6 +83,7 @@ def pure_functions():
         return await mpreg.cluster().call(fun, key)
 
     yield from map(mpreg.function, [add, identity, reverse, halve, numbers, repeat, join, greet, count, nested])
+    yield mpreg.function(strict=True)(size)
     yield mpreg.function(*SHARDS, name="shard")(lambda: mpreg.shard() or "")
     yield mpreg.function(*SHARDS, name="last-loc")(lambda: mpreg.shard() or mpreg.locs()[-1])
 
