@@ -31,9 +31,12 @@ func appendJSON(dst []byte, v codec.Value, limit int) ([]byte, error) {
 	return bulk.Append(dst, v.Bytes()), nil
 }
 
-// Convert is like [codec.Value.In], but a conversion from CBOR to JSON, which can make a value twenty times as large,
-// stops with [ErrTooLarge] once it exceeds limit bytes.
+// Convert is like [codec.Value.In], with two differences. A conversion from JSON to CBOR is [Verbatim]. A conversion from
+// CBOR to JSON, which can make a value twenty times as large, stops with [ErrTooLarge] once it exceeds limit bytes.
 func Convert(v codec.Value, to codec.Codec, limit int) (codec.Value, error) {
+	if _, fromJSON := v.Codec().(codec.JSON); fromJSON && IsCBORBased(to) {
+		return Verbatim(to, v)
+	}
 	if _, toJSON := to.(codec.JSON); !toJSON || !IsCBORBased(v.Codec()) {
 		return v.In(to)
 	}

@@ -73,7 +73,7 @@ func (p *promoter) value(i, left int) int {
 
 // append converts a whole JSON value, and reports whether it could.
 func (p *promoter) append(text []byte) bool {
-	v, err := codec.Raw(codec.JSON{}, text).In(codec.CBOR{})
+	v, err := Verbatim(codec.CBOR{}, codec.Raw(codec.JSON{}, text))
 	p.out = append(p.out, v.Bytes()...)
 	return err == nil
 }

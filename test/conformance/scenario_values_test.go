@@ -183,11 +183,15 @@ func exactJSON(c *cell) {
 
 	r := mpreg.NewRequest()
 	last := r.Add("verbatim", r.Add("verbatim", price))
+	fanOut := r.Add("verbatim", r.Add("identity", []specimen.Verbatim{price}).Each())
 	response, err := client.Do(c.ctx, r)
 	testkit.Must(c, err)
 	inGraph, err := mpreg.Get[specimen.Verbatim](response, last)
 	if called != price || inGraph != price {
 		c.Errorf("got %s from a call, and %s with error %v from a graph; want %s", called, inGraph, err, price)
+	}
+	if list, err := mpreg.Get[[]specimen.Verbatim](response, fanOut); len(list) != 1 || list[0] != price {
+		c.Errorf("got %s and error %v from a fan-out, want [%s]", list, err, price)
 	}
 }
 

@@ -70,7 +70,7 @@ var scenarios = []scenario{
 	{"values/whole-float", wholeFloat, "`1.0` does not become an integer."},
 	{"values/own-types", ownMethods, "Enum keys, whole floats and inner objects without a known field fit the function's types."},
 	{"values/nil", nilContainers, "A nil slice or map fits a parameter that is a list or a map."},
-	{"values/exact-json", exactJSON, "A value that CBOR would change, such as `12.50`, arrives unchanged in a call and in a graph."},
+	{"values/exact-json", exactJSON, "A value that CBOR would change, such as `12.50`, arrives unchanged in a call, a graph and a fan-out."},
 	{"values/mixed", mixedValue, "In a value that needs CBOR, a decimal stays a number and a ranking keeps its order."},
 	{"values/bytes", byteValues, "Bytes arrive unchanged, as base64 in JSON."},
 	{"values/binary-arguments", binaryArguments, "The caller's own types for bytes and arrays fit the function's."},
