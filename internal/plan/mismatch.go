@@ -14,13 +14,18 @@ import (
 // not know where its arguments came from.
 //
 // A failed validation is never marked. Its subject may be a user's data that an earlier command has
-// passed through.
+// passed through. A reference to the caller's own literals is not about a result either, even if its path is missing.
 func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
+	if source, ok := e.Details[detailReference].(string); ok && e.IsAboutResult() && echoesLiterals(commands, source) {
+		return e.WithDetail(rpcerr.DetailBadResult, false)
+	}
 	pointer, ok := undecodableValue(e)
 	if !ok {
 		return e
 	}
-	suppliedValue := func(ref wire.Ref) bool { return strings.HasPrefix(pointer+"/", ref.Pointer+"/") }
+	suppliedValue := func(ref wire.Ref) bool {
+		return strings.HasPrefix(pointer+"/", ref.Pointer+"/") && !echoesLiterals(commands, ref.Command)
+	}
 	// Only the items of an input stream are decoded while the function runs. Any other such error is that of a nested call.
 	isOwn := e.Executed == rpcerr.ExecutedNo || e.Details["item"] != nil
 	for i := range commands {
@@ -32,6 +37,11 @@ func AttributeMismatch(e *rpcerr.Error, commands []wire.Command) *rpcerr.Error {
 		}
 	}
 	return e
+}
+
+// echoesLiterals is [wire.Command.EchoesLiterals] for the command with the given name.
+func echoesLiterals(commands []wire.Command, name string) bool {
+	return slices.ContainsFunc(commands, func(c wire.Command) bool { return c.Name == name && c.EchoesLiterals() })
 }
 
 // undecodableValue returns the pointer to the value that e rejects for its type, such as /args/0/items/1.

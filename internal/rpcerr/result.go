@@ -11,8 +11,11 @@ func (e *Error) IsAboutResult() bool {
 	if details == nil {
 		details = e.Details
 	}
+	if marked, ok := details[DetailBadResult].(bool); ok {
+		return marked
+	}
 	// Two kinds of errors need no mark, because their other details identify them.
 	badReference := e.Code == InvalidArgument && details[DetailPlace] != nil && details[DetailReference] != nil
 	tooLarge := e.Limit() == "result_bytes"
-	return details[DetailBadResult] == true || badReference || tooLarge
+	return badReference || tooLarge
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -22,6 +23,7 @@ func registerStatusFunctions(s *mpreg.Server) {
 	text := func(n int) string { return strings.Repeat("x", n) }
 	s.MustRegister("text", text)
 	s.MustRegister("texts", func(n int) iter.Seq2[string, error] { return oneItem(text(n)) })
+	s.MustRegister("same", func(x mpreg.Value) mpreg.Value { return x })
 	s.MustRegister("book", func(booking) {})
 	s.MustRegister("sum", func(map[string][]int) {})
 	s.MustRegister("fail", func(code int) error { return mpreg.Errorf(mpreg.Code(code), "failed") })
@@ -110,21 +112,21 @@ func TestStatusOfGraphs(t *testing.T) {
 			want  int
 			build func(r *mpreg.Request)
 		}{
-			{"missing field", 500, func(r *mpreg.Request) { r.Add("text", r.Add("echo", booking{}).Field("id")) }},
+			{"missing field", 500, func(r *mpreg.Request) { r.Add("text", r.Add("same", booking{}).Field("id")) }},
 			{"not a list", 500, func(r *mpreg.Request) { r.Add("text", r.Add("text", 1).Each()) }},
-			{"not a key", 500, func(r *mpreg.Request) { r.Add("text", 1).Key(r.Add("echo", true)) }},
+			{"not a key", 500, func(r *mpreg.Request) { r.Add("text", 1).Key(r.Add("same", true)) }},
 			{"wrong result", 500, func(r *mpreg.Request) { r.Add("text", r.Add("text", 1)) }},
 			{"wrong element", 500, func(r *mpreg.Request) { r.Add("text", r.Add("texts", 1).Each()) }},
-			{"wrong element beside others", 500, func(r *mpreg.Request) { r.Add("text", r.Add("echo", []any{1, 2, "x"}).Each()) }},
-			{"wrong literal beside elements", 400, func(r *mpreg.Request) { r.Add("relay", 1, r.Add("echo", []int{1, 2, 3}).Each()) }},
-			{"wrong input", 500, func(r *mpreg.Request) { r.Add("upload", r.Add("echo", []int{1})) }},
-			{"wrong input item", 500, func(r *mpreg.Request) { r.Add("upload", []any{"x", r.Add("echo", 1)}) }},
-			{"wrong literal item", 400, func(r *mpreg.Request) { r.Add("upload", []any{1, r.Add("echo", "x")}) }},
+			{"wrong element beside others", 500, func(r *mpreg.Request) { r.Add("text", r.Add("same", []any{1, 2, "x"}).Each()) }},
+			{"wrong literal beside elements", 400, func(r *mpreg.Request) { r.Add("relay", 1, r.Add("same", []int{1, 2, 3}).Each()) }},
+			{"wrong input", 500, func(r *mpreg.Request) { r.Add("upload", r.Add("same", []int{1})) }},
+			{"wrong input item", 500, func(r *mpreg.Request) { r.Add("upload", []any{"x", r.Add("same", 1)}) }},
+			{"wrong literal item", 400, func(r *mpreg.Request) { r.Add("upload", []any{1, r.Add("same", "x")}) }},
 			{"wrong keyword", 500, func(r *mpreg.Request) { r.Add("book", mpreg.Kwargs{"seats": r.Add("text", 1)}) }},
 			{"wrong typed result", 500, func(r *mpreg.Request) { text.Add(r, text.Add(r, 1)) }},
 			{"wrong typed literal", 400, func(r *mpreg.Request) { text.Add(r, "x") }},
 			{"wrong literal", 400, func(r *mpreg.Request) { r.Add("relay", 1, r.Add("text", 1)) }},
-			{"failed validation", 400, func(r *mpreg.Request) { r.Add("book", r.Add("echo", booking{})) }},
+			{"failed validation", 400, func(r *mpreg.Request) { r.Add("book", r.Add("same", booking{})) }},
 		} {
 			r := mpreg.NewRequest()
 			test.build(r)
@@ -135,7 +137,7 @@ func TestStatusOfGraphs(t *testing.T) {
 		}
 
 		r := mpreg.NewRequest()
-		first := r.Add("echo", 1)
+		first := r.Add("same", 1)
 		last := r.Add("text", first)
 		response, err := client.Do(t.Context(), r)
 		if err != nil {
@@ -145,6 +147,44 @@ func TestStatusOfGraphs(t *testing.T) {
 		checkStatus(t, "intermediate result", err, mpreg.NotFound, 500)
 		_, err = mpreg.Get[int](response, last)
 		checkStatus(t, "Get", err, mpreg.InvalidArgument, 500)
+	})
+}
+
+// The function echo returns the user's own data, whereas another function may be at fault for what it returns.
+func TestStatusOfEchoedLiterals(t *testing.T) {
+	each := func(r *mpreg.Request, list *mpreg.Command) { r.Add("text", list.Each()) }
+	twice := func(r *mpreg.Request, list *mpreg.Command) {
+		each(r, list)
+		each(r, list)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		node := statusNode(t)
+		for _, test := range []struct {
+			name string
+			data any
+			use  func(r *mpreg.Request, data *mpreg.Command)
+			code mpreg.Code
+			want int
+		}{
+			{"not a list", "x", each, mpreg.InvalidArgument, 400},
+			{"wrong element", []any{1, "x"}, each, mpreg.InvalidArgument, 400},
+			{"too many elements", make([]int, wire.MaxElements+1), each, mpreg.ResourceExhausted, 413},
+			{"too many elements in all", make([]int, wire.MaxElements/2+1), twice, mpreg.ResourceExhausted, 413},
+			{"missing list", booking{}, func(r *mpreg.Request, c *mpreg.Command) { r.Add("text", c.Field("ids").Each()) }, mpreg.InvalidArgument, 400},
+			{"missing field", []booking{{}}, func(r *mpreg.Request, c *mpreg.Command) { r.Add("text", c.Each().Field("id")) }, mpreg.InvalidArgument, 400},
+			{"wrong argument", "x", func(r *mpreg.Request, c *mpreg.Command) { r.Add("text", c) }, mpreg.InvalidArgument, 400},
+			{"not a key", true, func(r *mpreg.Request, c *mpreg.Command) { r.Add("text", 1).Key(c) }, mpreg.InvalidArgument, 400},
+		} {
+			check := func(source string, want int, add func(r *mpreg.Request) *mpreg.Command) {
+				r := mpreg.NewRequest()
+				test.use(r, add(r))
+				_, err := node.Client().Do(t.Context(), r)
+				checkStatus(t, test.name+" from "+source, err, test.code, want)
+			}
+			check("echo", test.want, func(r *mpreg.Request) *mpreg.Command { return r.Add("echo", test.data) })
+			check("a function", 500, func(r *mpreg.Request) *mpreg.Command { return r.Add("same", test.data) })
+			check("an echoed result", 500, func(r *mpreg.Request) *mpreg.Command { return r.Add("echo", r.Add("same", test.data)) })
+		}
 	})
 }
 
@@ -170,7 +210,7 @@ func TestStatusOfPartOfArgument(t *testing.T) {
 			{"wrong literal with a longer key", lists{"ab": {"x"}}, "/args/0/a", []int{1}, 400},
 		} {
 			r := mpreg.NewRequest()
-			r.Add("sum", test.literal).Put(test.place, r.Add("echo", test.result))
+			r.Add("sum", test.literal).Put(test.place, r.Add("same", test.result))
 			_, err := client.Do(t.Context(), r)
 			checkStatus(t, test.name, err, mpreg.InvalidArgument, test.want)
 		}

@@ -29,7 +29,7 @@ func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error)
 		if !reserved {
 			err = plan.TooManyElements()
 			if step.List != nil {
-				err = err.AboutResult()
+				err = reference{t, step.List}.attribute(err)
 			}
 			shards = nil
 		}
@@ -80,17 +80,17 @@ func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
 	}
 	part := r.read()
 	if err := part.Err(); err != nil {
-		return nil, 0, unusableResult("cannot map over %s: %v", r, err)
+		return nil, 0, r.unusable("cannot map over %s: %v", r, err)
 	}
 	if !part.OK && !r.isFallback() {
-		return nil, 0, unusableResult("cannot map over %s: no such field%s", r, plan.OmittedHint)
+		return nil, 0, r.unusable("cannot map over %s: no such field%s", r, plan.OmittedHint)
 	}
 	items, tooMany, ok := plan.Split(part.Value, wire.MaxElements)
 	switch {
 	case tooMany:
-		return nil, 0, plan.TooManyElements().AboutResult()
+		return nil, 0, r.attribute(plan.TooManyElements())
 	case !ok:
-		return nil, 0, unusableResult("cannot map over %s: not a list", r)
+		return nil, 0, r.unusable("cannot map over %s: not a list", r)
 	}
 	return items, len(items), nil
 }
