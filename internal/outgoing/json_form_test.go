@@ -68,3 +68,24 @@ func TestInheritedMethodMustNotDropFieldsSilently(t *testing.T) {
 		t.Errorf("got %s, want an error", v)
 	}
 }
+
+// A tagSet must be made by its constructor, so decoding into a zero one panics.
+type tagSet struct{ Tags map[string]bool }
+
+func (s *tagSet) UnmarshalJSON([]byte) error {
+	s.Tags["decoded"] = true
+	return nil
+}
+
+func TestSenderSurvivesAMethodThatPanicsOnAZeroReceiver(t *testing.T) {
+	type article struct {
+		Price fixedPoint
+		Set   tagSet
+	}
+	v, err := outgoing.Encode(codec.CBOR{}, besideBytes(article{250, tagSet{map[string]bool{"new": true}}}), outgoing.Final)
+	testkit.Must(t, err)
+	const want = `{"Price":2.50,"Set":{"Tags":{"new":true}}}`
+	if got, _ := v.Get("Part"); got.String() != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
