@@ -2,6 +2,7 @@ package mpreg_test
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"math"
 	"reflect"
@@ -178,6 +179,22 @@ func TestListOfStoredResultsKeepsItsDigits(t *testing.T) {
 		})(t.Context(), client, []int{1, 1 << 20})
 		if want := `"12.50 12.50"`; err != nil || v.String() != want {
 			t.Errorf("got %s and error %v, want %s", v, err, want)
+		}
+	})
+}
+
+func TestCollectedItemKeepsItsBytesBesideAJSONNumber(t *testing.T) {
+	type line struct {
+		Count json.Number
+		Price specimen.Verbatim
+		Scan  []byte
+	}
+	sent := line{"3", "12.50", []byte("jpeg")}
+	inCBORCodecs(t, func(t *testing.T, s *mpreg.Server, client *mpreg.Client) {
+		s.MustRegister("lines", func() iter.Seq2[line, error] { return oneItem(sent) })
+		got, err := mpreg.Call[[]map[string]any](t.Context(), client, "lines")
+		if err != nil || len(got) != 1 || !reflect.DeepEqual(got[0]["Scan"], sent.Scan) {
+			t.Errorf("got %#v and error %v, want the scan as bytes", got, err)
 		}
 	})
 }
