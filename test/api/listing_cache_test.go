@@ -3,6 +3,7 @@ package mpreg_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -126,5 +127,33 @@ func TestInterceptorSendsAListingThroughAnotherClient(t *testing.T) {
 			}
 		}))
 		testkit.Must(t, mpreg.Def[func(context.Context) (int, error)]("price").Check(t.Context(), client))
+	})
+}
+
+func TestInterceptorsSeeEveryHeaderThatSelectsAResult(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var seen string
+		client := mpregtest.NewCluster(t, 1).Client(mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				seen = fmt.Sprint(inv.Args)
+				return next(ctx, inv)
+			}
+		}))
+		for _, test := range []struct {
+			function, header string
+			args             []any
+		}{
+			{"mpreg.peers", "mpreg.call.prefix", nil},
+			{"mpreg.peers", "mpreg.call.catalogs", nil},
+			{"mpreg.functions", "mpreg.call.prefix", nil},
+			{"mpreg.activity", "mpreg.call.idle", nil},
+			{"mpreg.providers", "mpreg-restarting", []any{"echo"}},
+			{"mpreg.describe", "mpreg-schemas", []any{"echo"}},
+		} {
+			_, err := client.With(mpreg.Header(test.header, "x")).Call(t.Context(), test.function, test.args...)
+			if err != nil || !strings.Contains(seen, test.header) {
+				t.Errorf("%s: got the arguments %s and error %v, want the header %s among them", test.function, seen, err, test.header)
+			}
+		}
 	})
 }
