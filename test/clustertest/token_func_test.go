@@ -164,3 +164,26 @@ func TestFailingTokenFuncIsAskedLessOften(t *testing.T) {
 		}
 	})
 }
+
+func TestTokenFuncBackoffStartsAnewAfterARecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var failuresLeft, calls atomic.Int64
+		mpregtest.NewCluster(t, 1, onAllNodes(mpreg.WithTokenFunc(func(context.Context) (string, error) {
+			calls.Add(1)
+			if failuresLeft.Add(-1) >= 0 {
+				return "", errVaultDown
+			}
+			return "token", nil
+		})))
+		failuresLeft.Store(10)
+		testkit.Pass(2 * time.Minute)
+		before := calls.Load()
+		for range 10 {
+			failuresLeft.Store(1)
+			testkit.Pass(15 * time.Second)
+		}
+		if got := calls.Load() - before; got < 145 {
+			t.Errorf("with single failures after an outage, the function got %d calls in 150 s, want one each second", got)
+		}
+	})
+}
