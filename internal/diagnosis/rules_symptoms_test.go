@@ -17,6 +17,9 @@ func TestSymptoms(t *testing.T) {
 	slow := func(name string) mpreg.Symptom {
 		return mpreg.Symptom{Kind: "slow", Subject: name, Function: name, Detail: "Figures."}
 	}
+	fails := func(name string) mpreg.Symptom {
+		return mpreg.Symptom{Kind: "failing", Subject: name, Function: name, Summary: name + " fails", Detail: "Figures."}
+	}
 	ejected := mpreg.Symptom{Kind: "down", Subject: "ejection of c", Summary: "c is ejected"}
 	slowSince := slow("f")
 	slowSince.Since = ago(time.Minute)
@@ -48,6 +51,16 @@ func TestSymptoms(t *testing.T) {
 		"an ejection that a function's problem explains": {
 			[]node{withSymptoms(alive("a"), ejected), failing("c", "failing")},
 			[]string{"warning: f fails on c. Figures. No caller has seen an error lately. c is ejected, so it gets only probes."},
+		},
+		"an ejection belongs to the problem that only its node has": {
+			[]node{
+				withSymptoms(alive("a"), ejected), withSymptoms(alive("b", ran("f", 99, ms12)), fails("f")),
+				withSymptoms(alive("c", ran("f", 99, ms12), ran("g", 99, ms12)), fails("f"), fails("g")),
+			},
+			[]string{
+				"warning: f fails on b, c. Figures. No caller has seen an error lately.",
+				"warning: g fails on c. Figures. No caller has seen an error lately. c is ejected, so it gets only probes.",
+			},
 		},
 		"an ejection beside a problem of another node": {
 			[]node{withSymptoms(alive("a"), ejected), failing("b", "failing"), alive("c")},
