@@ -247,3 +247,49 @@ func TestOnlyAJSONResponseNeedsMemoryOfItsOwn(t *testing.T) {
 		}
 	})
 }
+
+// A settableGauge has the free memory that a test gives it.
+type settableGauge struct{ free atomic.Int64 }
+
+func (g *settableGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*settableGauge) Recount() {}
+
+func (g *settableGauge) Measure() memlimit.Reading {
+	free := g.free.Load()
+	return memlimit.Reading{Available: 1 << 30, Free: free, Unused: free}
+}
+
+func TestResultInAGraphMayUseMoreOfTheMargin(t *testing.T) {
+	const held, halfOfMargin = 15 << 20, 5 << 20 // the margin is a third of two copies of what the node holds
+	synctest.Test(t, func(t *testing.T) {
+		var gauge settableGauge
+		gauge.free.Store(1 << 30)
+		node := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
+			s.MustRegister("block", func(ctx context.Context) { <-ctx.Done() })
+			return s.Register("large", func(int) string {
+				gauge.free.Store(halfOfMargin)
+				return strings.Repeat("x", 100<<10)
+			})
+		})).Node(0)
+		controllerOf(node.Server()).AddBytes(nil, held)
+		defer controllerOf(node.Server()).AddBytes(nil, -held)
+		client := node.Client()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() { _, _ = client.Call(ctx, "block") }() // a request that has the node to itself always fits
+		synctest.Wait()
+
+		_, err := client.Call(ctx, "large", 1)
+		if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Details["reason"] != "memory" {
+			t.Errorf("a single call got %v, want an error for a lack of memory", err)
+		}
+
+		gauge.free.Store(1 << 30)
+		r := mpreg.NewRequest()
+		r.Add("large", r.Add("echo", 1))
+		_, err = client.Do(ctx, r)
+		testkit.Must(t, err)
+	})
+}
