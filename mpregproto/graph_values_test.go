@@ -1,4 +1,4 @@
-package mpreg_test
+package mpregproto_test
 
 import (
 	"context"
@@ -18,6 +18,21 @@ import (
 	"github.com/mpreg/mpreg/mpregproto"
 	"github.com/mpreg/mpreg/mpregtest"
 )
+
+// These tests cover CBOR too. They cannot be in test/api, which must not import this package.
+
+// graphRoute returns a function that sends a value through a call graph, and returns the result of the last command.
+func graphRoute(build func(*mpreg.Request, any) *mpreg.Command) func(context.Context, *mpreg.Client, any) (mpreg.Value, error) {
+	return func(ctx context.Context, c *mpreg.Client, x any) (mpreg.Value, error) {
+		r := mpreg.NewRequest()
+		last := build(r, x)
+		response, err := c.Do(ctx, r)
+		if err != nil {
+			return mpreg.Value{}, err
+		}
+		return response.Value(last)
+	}
+}
 
 // A pricedPhoto has a part that CBOR would change, beside parts that JSON would change for a receiver without types.
 type pricedPhoto struct {
@@ -111,8 +126,7 @@ func TestCollectedListIsJSONIfThatChangesNothingElse(t *testing.T) {
 		Scan  []byte
 	}
 	inCBORCodecs(t, func(t *testing.T, s *mpreg.Server, client *mpreg.Client) {
-		s.Unregister("same")
-		registerIdentities(t, s, reflect.TypeFor[line]())
+		s.MustRegister("each", func(lines iter.Seq2[line, error]) iter.Seq2[line, error] { return lines })
 		for _, test := range []struct {
 			sent   []line
 			inJSON bool
@@ -191,7 +205,9 @@ func TestCollectedItemKeepsItsBytesBesideAJSONNumber(t *testing.T) {
 	}
 	sent := line{"3", "12.50", []byte("jpeg")}
 	inCBORCodecs(t, func(t *testing.T, s *mpreg.Server, client *mpreg.Client) {
-		s.MustRegister("lines", func() iter.Seq2[line, error] { return oneItem(sent) })
+		s.MustRegister("lines", func() iter.Seq2[line, error] {
+			return func(yield func(line, error) bool) { yield(sent, nil) }
+		})
 		got, err := mpreg.Call[[]map[string]any](t.Context(), client, "lines")
 		if err != nil || len(got) != 1 || !reflect.DeepEqual(got[0]["Scan"], sent.Scan) {
 			t.Errorf("got %#v and error %v, want the scan as bytes", got, err)
