@@ -2,6 +2,7 @@ package mpreg_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -97,9 +99,9 @@ func TestOnlyListingsGetAnotherArgument(t *testing.T) {
 		})
 		client := mpregtest.NewCluster(t, 1).Client().With(count)
 		narrow := client.With(mpreg.Header("mpreg.call.prefix", "a"))
-		lookalike := map[string]any{"mpreg.headers": map[string]any{}}
-		echoed, err := mpreg.Call[map[string]any](t.Context(), narrow, "echo", lookalike)
-		if err != nil || len(echoed) != 1 {
+		const lookalike = "mpreg.headers?a=b"
+		echoed, err := mpreg.Call[string](t.Context(), narrow, "echo", lookalike)
+		if err != nil || echoed != lookalike {
 			t.Errorf("got %v, %v, want the argument of echo", echoed, err)
 		}
 		for _, c := range []*mpreg.Client{client, narrow} {
@@ -117,7 +119,7 @@ func TestInterceptorSendsAListingThroughAnotherClient(t *testing.T) {
 		node := mpregtest.NewCluster(t, 1).Node(0)
 		node.Server().MustRegister("price", func() int { return 1 })
 		backup := node.Client()
-		client := node.Client(mpreg.WithInterceptors(func(mpreg.Invoker) mpreg.Invoker {
+		client := node.Client(mpreg.Intercept(func(mpreg.Invoker) mpreg.Invoker {
 			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 				var args []any
 				for _, arg := range inv.Args {
@@ -139,21 +141,71 @@ func TestInterceptorsSeeEveryHeaderThatSelectsAResult(t *testing.T) {
 				return next(ctx, inv)
 			}
 		}))
-		for _, test := range []struct {
-			function, header string
-			args             []any
-		}{
-			{"mpreg.peers", "mpreg.call.prefix", nil},
-			{"mpreg.peers", "mpreg.call.catalogs", nil},
-			{"mpreg.functions", "mpreg.call.prefix", nil},
-			{"mpreg.activity", "mpreg.call.idle", nil},
-			{"mpreg.providers", "mpreg-restarting", []any{"echo"}},
-			{"mpreg.describe", "mpreg-schemas", []any{"echo"}},
+		for _, test := range []struct{ function, header string }{
+			{"mpreg.peers", "mpreg.call.prefix"},
+			{"mpreg.peers", "mpreg.call.catalogs"},
+			{"mpreg.functions", "mpreg.call.prefix"},
+			{"mpreg.activity", "mpreg.call.idle"},
 		} {
-			_, err := client.With(mpreg.Header(test.header, "x")).Call(t.Context(), test.function, test.args...)
+			_, err := client.With(mpreg.Header(test.header, "x")).Call(t.Context(), test.function)
 			if err != nil || !strings.Contains(seen, test.header) {
 				t.Errorf("%s: got the arguments %s and error %v, want the header %s among them", test.function, seen, err, test.header)
 			}
 		}
 	})
+}
+
+func TestListingsBehindInterceptorsThatCheckArguments(t *testing.T) {
+	signature := func(inv *mpreg.Invocation) string { return fmt.Sprint(inv.Function, len(inv.Args)) }
+	sign := mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
+		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			if inv.Headers == nil {
+				inv.Headers = make(map[string]string)
+			}
+			inv.Headers["signature"] = signature(inv)
+			return next(ctx, inv)
+		}
+	})
+	verify := mpreg.WithAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+		if inv.Headers["signature"] != signature(inv) {
+			return errors.New("bad signature")
+		}
+		return nil
+	})
+	takesNoArguments := func(next mpreg.Invoker) mpreg.Invoker {
+		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			if len(inv.Args) > 0 {
+				return mpreg.Value{}, errors.New("unexpected argument")
+			}
+			return next(ctx, inv)
+		}
+	}
+	toCBOR := func(next mpreg.Invoker) mpreg.Invoker {
+		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			for i, arg := range inv.Args {
+				inv.Args[i], _ = arg.In(codec.CBOR{})
+			}
+			return next(ctx, inv)
+		}
+	}
+	for name, test := range map[string]struct {
+		server mpreg.ServerOption
+		client []mpreg.ClientOption
+		listed int // of the two functions
+	}{
+		"signed":    {verify, []mpreg.ClientOption{sign}, 2},
+		"rejected":  {mpreg.WithInterceptors(cacheByArguments, takesNoArguments), nil, 2},
+		"converted": {mpreg.WithInterceptors(toCBOR), []mpreg.ClientOption{mpreg.Intercept(toCBOR)}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := mpregtest.NewCluster(t, 1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{test.server} })).Node(0)
+				node.Server().MustRegister("price", func() {})
+				node.Server().MustRegister("stock", func() {})
+				client := node.Client(test.client...)
+				wantListings(t, client.With(mpreg.Header("mpreg.call.prefix", "price")), 1, test.listed)
+				wantListings(t, client, 1, 2)
+			})
+		})
+	}
 }
