@@ -1,6 +1,7 @@
 package clustertest_test
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"strings"
@@ -13,18 +14,20 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// TestOnlyAReplicaThatBecameSlowIsDown has a replica beside one that always takes 100 ms.
+// TestOnlyAReplicaThatBecameSlowIsDown has a replica beside one that takes 100 ms.
 func TestOnlyAReplicaThatBecameSlowIsDown(t *testing.T) {
 	testkit.Slow(t)
 	const ms = time.Millisecond
 	for name, test := range map[string]struct {
 		before, after, spread time.Duration
+		otherAfter            time.Duration // of the other replica, if that changes too
 		options               []mpreg.CallOption
 		down                  bool
 	}{
 		"always slow":            {before: 500 * ms, after: 500 * ms},
 		"always slow and uneven": {before: 400 * ms, after: 400 * ms, spread: 3000 * ms},
 		"always slow, hedged":    {before: 500 * ms, after: 500 * ms, options: []mpreg.CallOption{mpreg.Hedge(150 * ms)}},
+		"both got more work":     {before: 500 * ms, after: 2000 * ms, otherAfter: 400 * ms},
 		"became slow":            {before: 100 * ms, after: 500 * ms, down: true},
 		"became slower":          {before: 500 * ms, after: 4000 * ms, down: true},
 		"began to hang, hedged":  {before: 100 * ms, after: time.Hour, options: []mpreg.CallOption{mpreg.Hedge(150 * ms)}, down: true},
@@ -46,7 +49,12 @@ func TestOnlyAReplicaThatBecameSlowIsDown(t *testing.T) {
 				}
 				return work(ctx, test.before+rand.N(test.spread+1))
 			}, mpreg.Idempotent()))
-			c.Node(2).Server().MustRegister("infer", mpreg.Func(func(ctx context.Context) error { return work(ctx, 100*ms) }, mpreg.Idempotent()))
+			c.Node(2).Server().MustRegister("infer", mpreg.Func(func(ctx context.Context) error {
+				if changed.Load() {
+					return work(ctx, cmp.Or(test.otherAfter, 100*ms))
+				}
+				return work(ctx, 100*ms)
+			}, mpreg.Idempotent()))
 			c.WaitConverged()
 			client := c.Node(0).Server().Client().With(test.options...)
 			keepCalling(t, 250*ms, func(ctx context.Context) { _, _ = client.Call(ctx, "infer") })
