@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import dataclasses
-import enum
 import functools
+import importlib
 import itertools
 import math
 import operator
 import struct
 import sys
-from collections.abc import Sequence
+import weakref
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 MULTIDIMENSIONAL = 40
 _MAX_DIMENSIONS = 64  # the node's limit
 _MAX_EMPTY_ROWS = 1 << 20
+_SCALARS = (int, float, str, bool, type(None))
 
 # The element type of each tag, in the notation that struct and numpy share.
 FORMATS = {
@@ -57,42 +60,85 @@ def from_numpy(array: Any) -> Array | None:
     return Array(array.shape, tag, data.reshape(-1).view("u1").data)
 
 
-def is_binary(value: Any) -> bool:
-    """Reports whether a value is an array that travels with its element type."""
-    numpy = imported_numpy()
-    if not numpy or not isinstance(value, numpy.ndarray) or hasattr(value, "mask"):
+@functools.cache
+def cbor_available() -> bool:
+    """Reports whether cbor2 can be imported."""
+    try:
+        importlib.import_module("cbor2")
+    except ImportError:
         return False
-    return value.ndim > 0 and value.dtype.kind in "biuf" and value.dtype.itemsize <= 8
+    return True
+
+
+def is_binary(value: Any) -> bool:
+    """Reports whether a value is an array that travels with its element type. A subclass may hold more, as units."""
+    numpy = imported_numpy()
+    if not numpy or type(value) not in (numpy.ndarray, numpy.memmap) or not cbor_available():
+        return False
+    return bool(value.ndim > 0 and value.dtype.kind in "biuf" and value.dtype.itemsize <= 8)
 
 
 def find(value: Any) -> list[Any]:
-    """Returns the arrays in a value that consists of dicts, lists and tuples."""
+    """Returns the arrays in nested dicts, lists and tuples, and the iterators, which may hold more."""
     if isinstance(value, dict | list | tuple):
         parts = value.values() if isinstance(value, dict) else value
-        return [array for part in parts if type(part) not in (int, float, str) for array in find(part)]
-    return [value] if hasattr(value, "__array_interface__") else []
+        return [array for part in parts if type(part) not in _SCALARS for array in find(part)]
+    return [value] if hasattr(value, "__array_interface__") or hasattr(value, "__next__") else []
 
 
-class Placeholder(enum.Enum):
-    """Stands for the list of an array's elements. It has no list operations, so code that uses the elements fails."""
+def marker(array: Any) -> list[str]:
+    """Returns what pydantic writes for the placeholder of an array's elements."""
+    return [f"\0the elements of array {id(array)}"]
 
-    LIST = "\0the elements of an array"
+
+class _List(list[Any]):
+    """A list that can have weak references."""
 
 
-def with_stand_ins(value: Any) -> Any:
-    """Returns a copy of a value in which tolist returns Placeholder.LIST for each array."""
+# Code that reads the elements fails. pydantic does not, because it reads a list in native code.
+_READERS = "__iter__ __reversed__ __len__ __getitem__ __delitem__ __contains__ __eq__ __ne__ copy count reverse sort"
+_Placeholder = type("Placeholder", (_List,), dict.fromkeys(_READERS.split()))
+
+
+@contextlib.contextmanager
+def stand_ins(value: Any) -> Iterator[Any]:
+    """Yields a copy of a value in which tolist returns a placeholder for each array."""
+    issued: list[tuple[weakref.ref[Any], Any]] = []
+
+    def placeholder(array: Any) -> Any:
+        result = _Placeholder(marker(array))
+        issued.append((weakref.ref(result), array))
+        return result
+
+    try:
+        yield _with_tolist(value, placeholder)
+    finally:
+        for reference, array in issued:
+            if (kept := reference()) is not None:  # as by a cache
+                kept.__class__ = _List
+                kept[:] = array.tolist()
+
+
+def _with_tolist(value: Any, tolist: Callable[[Any], Any]) -> Any:
     if is_binary(value):
         stand_in = value.view(_stand_in_class())
-        stand_in.tolist = lambda: Placeholder.LIST  # not in the class, because a slice must list its own elements
+        stand_in.tolist = lambda: tolist(value)  # not in the class, because a slice must list its own elements
         return stand_in
     if type(value) is dict:
-        return {key: with_stand_ins(part) for key, part in value.items()}
+        return {key: _with_tolist(part, tolist) for key, part in value.items()}
     if type(value) in (list, tuple):
-        return type(value)(map(with_stand_ins, value))
+        return type(value)(_with_tolist(part, tolist) for part in value)
     if hasattr(value, "__pydantic_validator__") or dataclasses.is_dataclass(value):
-        value = copy.copy(value)
-        vars(value).update(with_stand_ins(vars(value)))
+        return replaced(value, _with_tolist(vars(value), tolist))
     return value
+
+
+def replaced(record: Any, fields: dict[str, Any]) -> Any:
+    """Returns a copy of a model or dataclass with other fields, without validating them."""
+    if (result := copy.copy(record)) is record:
+        raise TypeError("it cannot be copied")
+    vars(result).update(fields)
+    return result
 
 
 @functools.cache

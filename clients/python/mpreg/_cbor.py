@@ -7,8 +7,6 @@ placeholders before cbor2 sees them, in both directions.
 from __future__ import annotations
 
 import datetime
-import functools
-import importlib
 import os
 from collections.abc import Iterator
 from typing import Any
@@ -20,16 +18,6 @@ _LARGE = 16 << 10  # bytes
 _BYTES, _TEXT, _TAG = 2, 3, 6  # major types
 _SET, _DATE = 258, 1004
 _PLACEHOLDER = 0x6D707267  # a tag that never leaves this module
-
-
-@functools.cache
-def cbor_available() -> bool:
-    """Reports whether cbor2 can be imported."""
-    try:
-        importlib.import_module("cbor2")
-    except ImportError:
-        return False
-    return True
 
 
 def _head(major: int, argument: int) -> bytes:

@@ -14,6 +14,7 @@ from . import _serializers
 Validator = Callable[[Any], Any]
 
 _MAX_REASONS = 5  # invalid fields that an error names
+_CONTAINERS = frozenset({dict, list, tuple})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -92,13 +93,15 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
     try:
         pydantic = importlib.import_module("pydantic")
         if all(map(_is_for_version_1, marked)):
-            return Compiled(_version_1_validator(pydantic, annotation))
+            return Compiled(on_copy(_version_1_validator(pydantic, annotation)))
         adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
         reader = _serializers.SchemaReader(adapter.core_schema)
         if encoded := any(map(_serializers.has_encoder, reader.nodes(adapter.core_schema))):
             adapter = _adapter(annotation, "utf8")  # or the bytes would be encoded twice
         schema = adapter.core_schema
-        validate = functools.partial(_validate_only_element, _keeping_undeclared_keys(schema))
+        core = _keeping_undeclared_keys(schema)
+        from_python = on_copy(core.validate_python) if reader.has_validator() else core.validate_python
+        validate = functools.partial(_validate_only_element, from_python, core.validate_json)
     except Exception:  # building a schema runs the annotation's own code
         return None
     form = reader.form(schema, {})
@@ -113,7 +116,7 @@ def _keeping_undeclared_keys(schema: Any) -> Any:
 
     pydantic's own setting for that would also turn the unknown fields of a dataclass into attributes.
     """
-    schema = copied(schema)  # models share its nodes
+    schema = _copied(schema)  # models share its nodes
     for node in _serializers.SchemaReader(schema).nodes(schema):
         is_configured = node.get("extra_behavior") == "forbid" or node.get("config", {}).get("extra_fields_behavior")
         if node["type"] == "typed-dict" and not is_configured:
@@ -121,11 +124,18 @@ def _keeping_undeclared_keys(schema: Any) -> Any:
     return importlib.import_module("pydantic_core").SchemaValidator(schema)
 
 
-def copied(value: Any) -> Any:
-    """Copies the dicts and lists in a value."""
+def on_copy(validate: Validator, is_needed: Callable[[], bool] = lambda: True) -> Validator:
+    """Lets validate work on a copy, because a validator may change its input, and a retry needs the original."""
+    return lambda value: validate(_copied(value) if is_needed() else value)
+
+
+def _copied(value: Any) -> Any:
+    """Copies the dicts, lists and tuples in a value."""
     if type(value) is dict:
-        return {key: copied(part) for key, part in value.items()}
-    return list(map(copied, value)) if type(value) is list else value
+        return {key: _copied(part) if type(part) in _CONTAINERS else part for key, part in value.items()}
+    if type(value) in _CONTAINERS:
+        return type(value)(value if _CONTAINERS.isdisjoint(map(type, value)) else map(_copied, value))
+    return value
 
 
 def _is_for_version_1(marked: Any) -> bool:
@@ -148,9 +158,9 @@ def _version_1_validator(pydantic: Any, annotation: Any) -> Validator:
     return check
 
 
-def _validate_only_element(core: Any, value: Any) -> Any:
+def _validate_only_element(from_python: Validator, from_json: Validator, value: Any) -> Any:
     try:
-        return validate(core.validate_python, core.validate_json, (value,))[0]
+        return validate(from_python, from_json, (value,))[0]
     except ValueError as error:
         raise summarized(error, skip=1) from None
 
@@ -195,6 +205,8 @@ def summarized(error: Exception, skip: int = 0) -> Exception:
     reasons = (f"{'.'.join(map(str, e['loc'][skip:]))}: {e['msg']}" for e in errors[:_MAX_REASONS])
     message = "; ".join(reason.removeprefix(": ") for reason in reasons)
     codes = {e["type"] for e in errors}
+    # In pydantic 2, only the custom error of a validator lacks a URL.
+    codes |= {"value_error" for e in errors if "input" in e and "url" not in e and not _is_wrong_type(e["type"])}
     # If one member of a union fails validation, pydantic also reports the wrong type for each of the others.
     if not errors or not all(map(_is_wrong_type, codes)):
         return Summary(message, codes)
@@ -206,8 +218,9 @@ def may_need_instances(error: Exception) -> bool:
     error = summarized(error)
     if not isinstance(error, Summary):
         return isinstance(error, AttributeError)
+    wants_instance = not error.codes.isdisjoint({"is_instance_of", "union_tag_not_found"})
     is_rejected_by_validator = not error.codes.isdisjoint({"value_error", "assertion_error"})
-    return not is_rejected_by_validator and ("is_instance_of" in error.codes or any(map(_is_wrong_type, error.codes)))
+    return not is_rejected_by_validator and (wants_instance or any(map(_is_wrong_type, error.codes)))
 
 
 def _is_wrong_type(code: str) -> bool:

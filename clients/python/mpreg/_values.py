@@ -10,8 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from . import _cbor, _json
-from ._arrays import RowBudget
-from ._cbor import cbor_available
+from ._arrays import RowBudget, cbor_available
 from ._normalize import Normalizer, Reference, escape, is_source
 
 __all__ = [

@@ -11,7 +11,7 @@ from typing import Any, Literal
 from unittest import mock
 
 import mpreg
-from mpreg import _cbor, _values
+from mpreg import _values
 from mpreg._signature import ArgumentError, Signature
 
 try:
@@ -194,7 +194,7 @@ class ScalarTest(unittest.TestCase):
         finder = mock.Mock(**{"find_spec.return_value.loader.create_module": fail})
         with mock.patch.dict(sys.modules), mock.patch.object(sys, "meta_path", [finder]):
             sys.modules.pop("cbor2", None)
-            self.assertFalse(_cbor.cbor_available.__wrapped__())
+            self.assertFalse(_values.cbor_available.__wrapped__())
 
 
 class PartTest(unittest.TestCase):

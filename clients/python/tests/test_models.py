@@ -7,8 +7,10 @@ import sys
 import types
 import unittest
 import warnings
+from collections.abc import Iterable
 from decimal import Decimal
 from typing import Annotated, Any, Generic, Literal, TypeVar
+from unittest import mock
 
 import mpreg
 from mpreg import _values
@@ -20,6 +22,7 @@ from .test_fidelity import convert, needs_pydantic_2, numpy, pydantic, sent
 if hasattr(pydantic, "AliasChoices"):
     from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, PlainSerializer, RootModel
     from pydantic.alias_generators import to_camel
+    from pydantic_core import PydanticCustomError
     from typing_extensions import TypedDict
 
     Hex = Annotated[
@@ -199,11 +202,62 @@ class ValidatorInputTest(unittest.TestCase):
         got, wait = convert(outer, {"f": [{"day": "2020-02-24", "data": "/w=="}, {"f": "PT1S"}]}).f
         self.assertEqual((got, wait.f.seconds), (point(datetime.date(2020, 2, 24), b"\xff"), 1))
 
+    def test_custom_error_is_a_rejection(self):
+        def reject_dict(part):
+            if isinstance(part, dict):
+                raise PydanticCustomError("forbidden", "forbidden")
+            return part
+
+        outer = model_of(Annotated[model_of(bytes), BeforeValidator(reject_dict)] | str)
+        self.assertRaisesRegex(ArgumentError, "forbidden", convert, outer, {"f": {"f": ""}})
+
+    def test_discriminator_that_needs_an_instance_still_gets_one(self):
+        members = Annotated[model_of(bytes), pydantic.Tag("model")] | Annotated[int, pydantic.Tag("int")]
+        by_attribute = pydantic.Discriminator(lambda part: "model" if hasattr(part, "f") else None)
+        self.assertEqual(convert(model_of(Annotated[members, by_attribute]), {"f": {"f": "/w=="}}).f.f, b"\xff")
+
+    def test_retry_gets_the_original(self):
+        def append(value):
+            value["f"].append(0)
+            return value
+
+        class Strict(BaseModel, strict=True):
+            day: datetime.date
+            part: Annotated[model_of(list[int]), BeforeValidator(append)]
+
+        self.assertEqual(convert(model_of(Strict), {"f": {"day": "2020-02-24", "part": {"f": []}}}).f.part.f, [0])
+        lists = Annotated[dict[str, list[int]], BeforeValidator(append)]
+        holder = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Holder", [("f", lists)]))
+        self.assertEqual(convert(lists, {"f": [], "g": None})["f"], [0])
+        for cls in model_of(lists), holder:
+            self.assertEqual(convert(cls, {"f": {"f": [], "g": None}}).f["f"], [0])
+
+    def test_rejected_value_is_not_retried_unchanged(self):
+        calls = []
+        model = model_of(list[Annotated[int, AfterValidator(lambda n: calls.append(n) or int("bad"))]])
+        self.assertRaises(ArgumentError, convert, model, {"f": [1]})
+        self.assertEqual(calls, [1, 1])  # in pydantic's two modes
+
+    def test_union_validates_once_if_its_members_convert_alike(self):
+        calls = []
+        counted = Annotated[int, AfterValidator(lambda n: calls.append(n) or n)]
+        first, second = (pydantic.create_model("Part", key=(key, ...), f=(bytes, ...)) for key in (counted, str))
+        self.assertEqual(convert(model_of(first | second), {"f": {"key": 1, "f": "/w=="}}).f.f, b"\xff")
+        self.assertEqual(calls, [1])
+
+    def test_union_validates_once_if_a_tag_names_its_member(self):
+        calls = []
+        counted = Annotated[bytes, AfterValidator(lambda data: calls.append(data) or data)]
+        binary = pydantic.create_model("Binary", tag=(Literal["a"], ...), f=(counted, ...))
+        text = pydantic.create_model("Text", tag=(Literal["b"], ...), f=(str, ...))
+        convert(model_of(binary | text), {"f": {"tag": "a", "f": "/w=="}})
+        self.assertEqual(calls, [b"\xff"])
+
     def test_bad_leaf_of_a_deep_union(self):
         class Tree(BaseModel):
             data: bytes = b""
             n: int = Field(0, le=9)
-            child: "Tree | str" = ""
+            child: "Tree | dict[str, str] | str" = ""
 
         tree = {"n": 99}
         for _ in range(30):  # it would not finish if each level doubled the work
@@ -216,6 +270,18 @@ class NullTest(unittest.TestCase):
         for annotation, empty in (list[int], []), (dict[str, int], {}), (bytes, b""), (list[int] | None, None):
             self.assertEqual(convert(annotation, None, strict=True), empty)
             self.assertIsNone(convert(annotation, None, strict=False))
+
+    @needs_pydantic_2
+    def test_union_prefers_the_member_that_keeps_null(self):
+        self.assertIsNone(convert(list[int] | Literal["all", None], None))
+        for make in model_of, lambda field: dataclasses.make_dataclass("Part", [("f", field)]):
+            self.assertIsNone(convert(make(list[int]) | make(list[int] | None), {"f": None}).f)
+
+    @needs_pydantic_2
+    def test_model_under_a_constraint(self):
+        seen = []
+        models = Annotated[list[model_of(list[int])], BeforeValidator(lambda parts: seen.append(parts) or parts)]
+        self.assertEqual((convert(models, [{"f": None}], strict=False)[0].f, seen[-1]), ([], [{"f": []}]))
 
     def test_item_of_an_input_stream(self):
         def total(rows: mpreg.Input[list[int]]): ...
@@ -284,6 +350,46 @@ class KeyTest(unittest.TestCase):
         self.assertEqual(sent(model_of(set[Number])(f=["1234"])), {"f": ["****"]})
         self.assertEqual(sent(Open(card="1234")), Open(card="1234").model_dump(mode="json"))
 
+    def test_set_keeps_its_members(self):
+        class Pair(RootModel[tuple[Masked, int]], frozen=True):
+            pass
+
+        class Plain(RootModel[tuple[Any, datetime.date]], frozen=True):
+            pass
+
+        self.assertEqual(sent(model_of(set[Pair])(f=[("1", 0), ("2", 0)])), {"f": [["****", 0]] * 2})
+        self.assertEqual(sent(model_of(set[Plain])(f=[(1, "2020-02-24")])), {"f": [[1, "2020-02-24"]]})
+
+    def test_mask_below_the_alias_of_a_declared_base_class(self):
+        class Base(BaseModel, alias_generator=str.upper, populate_by_name=True):
+            part: TypedDict("Part", {"credit_card": Card})
+
+        class Derived(Base, alias_generator=to_camel):
+            pass
+
+        got = sent(model_of(Base)(f=Derived(part={"credit_card": Card()})))
+        self.assertEqual(got, {"f": {"PART": {"CREDIT_CARD": {"number": "****"}}}})
+
+    def test_constraint_does_not_change_a_model(self):
+        class Labels(TypedDict):
+            name: str
+
+        model = model_of(tuple[Labels, Labels])
+        before = repr(model.__pydantic_core_schema__)
+        convert(Annotated[tuple[model, Labels], Field(max_length=2)], [{"f": [{"name": ""}] * 2}, {"name": ""}])
+        self.assertEqual(repr(model.__pydantic_core_schema__), before)
+
+    def test_key_of_a_dict_is_no_alias(self):
+        class Digits(BaseModel):
+            last: Annotated[str, in_json(lambda text: text[-1])]
+
+        class Camel(BaseModel, alias_generator=to_camel):
+            part: TypedDict("Part", {"a_b": int}) | None = None
+            cards: dict[str, Digits]
+
+        got = sent(Camel(cards={"a_b": Digits(last="01"), "aB": Digits(last="02")}))["cards"]
+        self.assertEqual(got, {"a_b": {"last": "1"}, "aB": {"last": "2"}})
+
     def test_undeclared_field_with_the_name_of_an_aliased_one(self):
         class Open(BaseModel, extra="allow"):
             card: Card = Field(alias="creditCard")
@@ -345,11 +451,75 @@ class ArrayTest(unittest.TestCase):
                     self.assertEqual((got.dtype, got.shape, got.tobytes()), (array.dtype, array.shape, array.tobytes()))
 
     def test_elements_are_not_listed(self):
-        lists = []
-        record = in_json(lambda array: lists.append(array.tolist()) or lists[-1])
+        classes = []
+        record = in_json(lambda array: classes.append(type(array.tolist())) or array.tolist())
         model = model_of(list[Annotated[numpy.ndarray, record]], Arrays)
         self.assertEqual(received(model(f=[numpy.uint8([1])]), "cbor")["f"][0].dtype, "uint8")
-        self.assertNotIn([1], lists)
+        self.assertNotIn(list, classes)
+
+    def test_array_is_listed_without_cbor(self):
+        for model in self.models(lambda array: array.tolist()):
+            with mock.patch("mpreg._arrays.cbor_available", return_value=False):
+                self.assertEqual(sent(model(f=numpy.array([0.5, math.nan]))), {"f": [0.5, None]})
+
+    def test_union_gets_the_element_type_of_its_member(self):
+        small, large = (
+            pydantic.create_model("Part", __base__=Arrays, key=(key, ...), f=(numpy.typing.NDArray[dtype], ...))
+            for key, dtype in [(int, numpy.float32), (str, numpy.float64)]
+        )
+        self.assertEqual(convert(model_of(small | large), {"f": {"key": "a", "f": [0.1]}}).f.f.tolist(), [0.1])
+
+    def test_cache_gets_the_elements(self):
+        cache = {}
+        model = model_of(Annotated[numpy.ndarray, in_json(lambda a: {"data": cache.setdefault(0, a.tolist())})], Arrays)
+        self.assertEqual((sent(model(f=numpy.uint8([1]))), cache), ({"f": {"data": [1]}}, {0: [1]}))
+
+    def test_model_is_not_changed(self):
+        class Immutable(Arrays):
+            def __copy__(self):
+                return self
+
+        array = numpy.uint8([1])
+        for base in Arrays, Immutable:
+            value = model_of(Annotated[numpy.ndarray, in_json(lambda a: a.tolist())], base)(f=array)
+            self.assertEqual(sent(value), {"f": [1]})
+            self.assertIs(value.f, array)
+
+    def test_serializer_that_only_seems_to_list(self):
+        class Meters(numpy.ndarray):
+            pass
+
+        def rounded(part):
+            return list(map(rounded, part)) if isinstance(part, list) else round(part) if type(part) is float else part
+
+        for serializer, value, want in [
+            (lambda a: rounded(a.tolist()), numpy.array([1.25]), [1]),
+            (lambda a: a.tolist() or None, numpy.array([]), None),
+            (lambda a: a.astype(int).tolist(), numpy.array([True]), [1]),
+            (lambda a: "1 m" if isinstance(a, Meters) else a.tolist(), numpy.array([1]).view(Meters), "1 m"),
+            (lambda pair: [a.tolist() for a in pair[::-1]], [numpy.array([1]), numpy.array([2])], [[2], [1]]),
+        ]:
+            with self.subTest(want=want):
+                got = sent(model_of(Annotated[Any, in_json(serializer)])(f=value))["f"]
+                self.assertEqual(repr(got), repr(want))
+
+    def test_serializer_of_the_whole_model_has_the_last_word(self):
+        class Scan(Arrays):
+            image: Annotated[numpy.ndarray, in_json(lambda a: a.tolist())]
+            number: Masked = "1234"
+
+            @pydantic.model_serializer(mode="wrap")
+            def write(self, default):
+                fields = default(self)
+                del fields["number"]
+                return fields | {"number": "hidden"}
+
+        self.assertEqual(sent(Scan(image=numpy.uint8([1]))), {"image": [1], "number": "hidden"})
+
+    def test_iterator_beside_an_array_is_read_once(self):
+        listed = Annotated[numpy.ndarray, in_json(lambda a: a.tolist())]
+        model = model_of(tuple[listed, Iterable[int]], Arrays)
+        self.assertEqual(sent(model(f=(numpy.uint8([1]), iter([2])))), {"f": [[1], [2]]})
 
     def test_equal_list_is_the_same_form(self):
         for model in self.models(lambda array: [int(n) for n in array]):
@@ -372,6 +542,8 @@ class ArrayTest(unittest.TestCase):
     def test_array_without_a_binary_form_is_listed(self):
         for model in self.models(numpy.ndarray.tolist):
             self.assertEqual(sent(model(f=numpy.array(["2020-02-24"], "datetime64[D]"))), {"f": ["2020-02-24"]})
+        for model in self.models(lambda array: array.tolist()):
+            self.assertEqual(sent(model(f=numpy.array(math.nan))), {"f": None})
 
     def test_mask_applies_beside_a_listed_array(self):
         for serializer in numpy.ndarray.tolist, lambda array: array.tolist():
@@ -424,6 +596,16 @@ class ResultSchemaTest(unittest.TestCase):
         self.assertEqual(self.schema(Text), {"type": "string"})
         members = [self.schema(Card), {"type": "string"}]
         self.assertEqual(self.schema(Wrapped)["properties"], {"n": {"type": "integer"}, "card": {"anyOf": members}})
+
+    def test_settings_of_a_model(self):
+        class Hexadecimal(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
+            f: bytes
+
+        self.assertEqual(self.schema(Hexadecimal)["properties"], {"f": {"type": "string"}})
+
+    def test_function_that_validates_itself(self):
+        function = pydantic.validate_call(returning(Annotated[Decimal, in_json(str)]))
+        self.assertEqual(Signature(function, False).schema()["result"], {"type": "string"})
 
     def test_argument_keeps_its_type(self):
         def pay(price: model_of(Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)])): ...
