@@ -26,6 +26,7 @@ class Compiled:
     parses: bool = False  # validate reads that form, so that text need not be base64
     decodes_bytes: bool = False  # validate decodes even bytes, as for pydantic.Base64Bytes
     written: Callable[[dict[str, Any]], dict[str, Any]] = dict  # returns what write makes of a JSON Schema
+    bytes_form: _serializers.BytesForm | None = None
 
 
 def has_rules(marked: Any) -> bool:
@@ -108,7 +109,7 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
     write = functools.partial(_serializers.dump_annotated, adapter, form) if form > form.NESTED else None
     element = next(node for node in reader.nodes(schema.get("schema", schema)) if "items_schema" in node)
     written = functools.partial(reader.written, element["items_schema"][0], config={})
-    return Compiled(validate, write, reader.reads_back(schema, {}), encoded, written)
+    return Compiled(validate, write, reader.reads_back(schema, {}), encoded, written, reader.bytes_form(schema))
 
 
 def _keeping_undeclared_keys(schema: Any) -> Any:

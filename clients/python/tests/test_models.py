@@ -1,5 +1,6 @@
 """pydantic finishes, builds and writes a model. mpreg only carries its bytes and arrays in binary."""
 
+import base64
 import dataclasses
 import datetime
 import math
@@ -263,6 +264,49 @@ class ValidatorInputTest(unittest.TestCase):
         for _ in range(30):  # it would not finish if each level doubled the work
             tree = {"child": tree}
         self.assertRaises(ArgumentError, convert, Tree, tree)
+
+@needs_pydantic_2
+class EncodedBytesTest(unittest.TestCase):
+    RAW, TEXT = b"\xde\xad\xbe\xef\xfb\xff", "3q2+7/v/"
+
+    def shapes(self):
+        """Returns annotations that hold Base64Bytes, each with the function that puts them in a value."""
+        data = pydantic.Base64Bytes
+        return [
+            (data, lambda b: b),
+            (data | None, lambda b: b),
+            (list[data], lambda b: [b]),
+            (dict[str, data], lambda b: {"k": b}),
+            (tuple[str, data], lambda b: ("name", b)),
+            (tuple[data, pydantic.Base64UrlBytes | None], lambda b: (b, None)),
+            (TypedDict("Part", {"name": str, "raw": data}), lambda b: {"name": "abcd", "raw": b}),
+        ]
+
+    def test_raw_and_encoded_bytes_arrive_alike(self):
+        for annotation, holding in self.shapes():
+            for data in self.RAW, self.TEXT, self.TEXT.encode(), self.TEXT.encode() + b"\n":
+                with self.subTest(annotation, data=data):
+                    got = convert(model_of(list[model_of(annotation)]), {"f": [{"f": holding(data)}]})
+                    self.assertEqual(got.f[0].f, holding(self.RAW))
+                    self.assertEqual(convert(RootModel[annotation], holding(data)).root, holding(self.RAW))
+
+    def test_bytes_that_only_resemble_base64(self):
+        for data in b"", b"\n", b"abc", b"ab cd", b"a_b_c_d_", b"abcd\xff":
+            self.assertEqual(convert(model_of(pydantic.Base64Bytes), {"f": data}).f, data)
+
+    def test_plain_bytes_beside_them(self):
+        class Strict(BaseModel, strict=True):
+            pass
+
+        for base in None, Strict:
+            model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}), base)
+            for data in self.RAW, self.TEXT:
+                got = convert(model, {"f": {"raw": data, "plain": data}})
+                self.assertEqual(got.f, {"raw": self.RAW, "plain": self.RAW})
+
+    def test_validator_that_encodes_them_itself(self):
+        model = model_of(Annotated[pydantic.Base64Bytes, BeforeValidator(base64.b64encode)])
+        self.assertEqual(convert(model, {"f": self.RAW}).f, self.RAW)
 
 
 class NullTest(unittest.TestCase):
