@@ -106,7 +106,8 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
     except Exception:  # building a schema runs the annotation's own code
         return None
     form = reader.form(schema, {})
-    write = functools.partial(_serializers.dump_annotated, adapter, form) if form > form.NESTED else None
+    forms = _serializers.Forms(form, {}, encoders=reader.encoders(schema, deep=True))
+    write = functools.partial(_serializers.dump_annotated, adapter, forms) if form > form.NESTED else None
     element = next(node for node in reader.nodes(schema.get("schema", schema)) if "items_schema" in node)
     written = functools.partial(reader.written, element["items_schema"][0], config={})
     return Compiled(validate, write, reader.reads_back(schema, {}), encoded, written, reader.bytes_form(schema))

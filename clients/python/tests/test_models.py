@@ -308,6 +308,28 @@ class EncodedBytesTest(unittest.TestCase):
         model = model_of(Annotated[pydantic.Base64Bytes, BeforeValidator(base64.b64encode)])
         self.assertEqual(convert(model, {"f": self.RAW}).f, self.RAW)
 
+    def test_they_are_sent_as_text_at_any_depth(self):
+        for annotation, holding in self.shapes():
+            value = model_of(annotation)(f=holding(self.TEXT))
+            write = Signature(returning(annotation), False).write_result
+            self.assertEqual(sent(write(value.f)), value.model_dump(mode="json")["f"])
+            for codec in CODECS:
+                with self.subTest(annotation, codec=codec):
+                    self.assertEqual(received(value, codec), value.model_dump(mode="json"))
+                    self.assertEqual(convert(type(value), received(value, codec)).f, holding(self.RAW))
+
+    @unittest.skipUnless(_values.cbor_available(), "needs cbor2")
+    def test_model_that_writes_all_bytes_as_base64(self):
+        class Model(BaseModel, ser_json_bytes="base64"):
+            f: dict[str, pydantic.Base64Bytes]
+
+        self.assertEqual(convert(Model, received(Model(f={"k": self.TEXT}), "cbor")).f, {"k": self.RAW})
+
+    def test_plain_bytes_that_equal_their_text_stay_bytes(self):
+        model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}))
+        value = model(f={"raw": self.TEXT, "plain": self.TEXT})
+        self.assertEqual(sent(value), {"f": {"raw": self.TEXT, "plain": "M3EyKzcvdi8="}})
+
 
 class NullTest(unittest.TestCase):
     def test_only_a_strict_function_gets_an_empty_container(self):
