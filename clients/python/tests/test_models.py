@@ -330,6 +330,32 @@ class EncodedBytesTest(unittest.TestCase):
         value = model(f={"raw": self.TEXT, "plain": self.TEXT})
         self.assertEqual(sent(value), {"f": {"raw": self.TEXT, "plain": "M3EyKzcvdi8="}})
 
+    def test_hex_of_a_serializer_for_both_modes(self):
+        def read(value):
+            return bytes.fromhex(value) if isinstance(value, str) else value
+
+        class Digest(BaseModel):
+            f: bytes
+            check = pydantic.field_validator("f", mode="before")(read)
+
+            @pydantic.field_serializer("f")
+            def write(self, data, _):
+                return data.hex()
+
+        plain = Annotated[bytes, pydantic.PlainValidator(read), PlainSerializer(lambda data: data.hex())]
+        for data in "deadbeeffbff", self.TEXT, self.RAW:
+            self.assertEqual(convert(plain, data), self.RAW)
+            self.assertEqual(convert(model_of(list[plain]), {"f": [data]}).f, [self.RAW])
+            for model in Digest, model_of(plain):
+                got = convert(model, {"f": data})
+                self.assertEqual((got.f, sent(got)), (self.RAW, {"f": "deadbeeffbff"}))
+        self.assertEqual(convert(Digest, {"f": "AAAA"}).f, bytes(3))
+
+    def test_other_serializer_for_both_modes_leaves_base64(self):
+        for write in lambda _: "****", lambda data: data[:2], lambda data: base64.b64encode(data).decode():
+            model = model_of(Annotated[bytes, BeforeValidator(lambda data: data), PlainSerializer(write)])
+            self.assertEqual(convert(model, {"f": "abcd"}).f, b"i\xb7\x1d")
+
 
 class NullTest(unittest.TestCase):
     def test_only_a_strict_function_gets_an_empty_container(self):
