@@ -375,6 +375,16 @@ class NullTest(unittest.TestCase):
         models = Annotated[list[model_of(list[int])], BeforeValidator(lambda parts: seen.append(parts) or parts)]
         self.assertEqual((convert(models, [{"f": None}], strict=False)[0].f, seen[-1]), ([], [{"f": []}]))
 
+    @needs_pydantic_2
+    @needs_arrays
+    def test_array(self):
+        floats = numpy.ndarray[Any, numpy.dtype[numpy.float32]]
+        for got in convert(floats, None), convert(model_of(floats, Arrays), {"f": None}).f:
+            self.assertEqual((got.shape, got.dtype), ((0,), "float32"))
+        self.assertIsNone(convert(floats, None, strict=False))
+        self.assertIsNone(convert(floats | None, None))
+        self.assertIsNone(convert(floats | Literal["all", None], None))
+
     def test_item_of_an_input_stream(self):
         def total(rows: mpreg.Input[list[int]]): ...
 
