@@ -699,6 +699,21 @@ class ResultSchemaTest(unittest.TestCase):
         members = [self.schema(Card), {"type": "string"}]
         self.assertEqual(self.schema(Wrapped)["properties"], {"n": {"type": "integer"}, "card": {"anyOf": members}})
 
+    def test_aliases_in_a_model(self):
+        fields = {"card_no": Annotated[int, Field(validation_alias="in", serialization_alias="out")]}
+        for part in TypedDict("Part", fields), dataclasses.make_dataclass("Part", fields.items()):
+            model = model_of(tuple[part, TypedDict("Other", {"card_no": int})])
+
+            def echo(value: model) -> model: ...
+
+            schema = Signature(echo, False).schema()
+            for whole, key in (schema["params"][0], "in"), (schema["result"], "out"):
+                aliased, other = whole["properties"]["f"]["prefixItems"]
+                self.assertEqual((aliased["properties"], aliased["required"]), ({key: {"type": "integer"}}, [key]))
+                self.assertEqual(list(other["properties"]), ["card_no"])
+            value = convert(model, {"f": [{"in": 1}, {"card_no": 2}]})
+            self.assertEqual(sent(value), {"f": [{"out": 1}, {"card_no": 2}]})
+
     def test_settings_of_a_model(self):
         class Hexadecimal(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
             f: bytes
