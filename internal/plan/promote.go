@@ -10,7 +10,7 @@ import (
 
 // A result takes the codec of the argument or list that it is placed in, and JSON would turn its bytes into
 // text and its arrays into lists. For a caller that takes CBOR values as they are, the container is promoted
-// to CBOR instead. It stays JSON if that fails, as it does for a number that overflows a float64.
+// to CBOR instead. It stays JSON if that fails, as it does for a number that only JSON holds exactly.
 
 // KeepCBOR turns on promotion.
 func (p *Plan) KeepCBOR() { p.keepCBOR = true }
@@ -18,7 +18,7 @@ func (p *Plan) KeepCBOR() { p.keepCBOR = true }
 // EncodeList encodes the results of a fan-out as a list, in c unless it is promoted. It may modify values. It
 // fails with [wire.ErrTooLarge] if converting them to JSON would exceed limit bytes.
 func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec.Value, error) {
-	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
+	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) && !slices.ContainsFunc(values, wire.NeedsJSON) {
 		if v, err := wire.Verbatim(codec.CBOR{}, values); err == nil {
 			return v, nil
 		}

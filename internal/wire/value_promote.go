@@ -73,7 +73,18 @@ func (p *promoter) value(i, left int) int {
 
 // append converts a whole JSON value, and reports whether it could.
 func (p *promoter) append(text []byte) bool {
-	v, err := Verbatim(codec.CBOR{}, codec.Raw(codec.JSON{}, text))
+	original := codec.Raw(codec.JSON{}, text)
+	v, err := Verbatim(codec.CBOR{}, original)
 	p.out = append(p.out, v.Bytes()...)
-	return err == nil
+	return err == nil && !NeedsJSON(original)
+}
+
+// NeedsJSON reports whether v is JSON that must not be promoted, because it has a number that a float64 would round. The
+// verbatim form could hold that number, but workers get it as a float.
+func NeedsJSON(v codec.Value) bool {
+	if _, isJSON := v.Codec().(codec.JSON); !isJSON {
+		return false
+	}
+	_, err := v.In(codec.CBOR{})
+	return err != nil
 }

@@ -45,8 +45,11 @@ func TestConvertLeavesFloatsAsFloats(t *testing.T) {
 }
 
 func TestPromoteKeepsDigits(t *testing.T) {
-	const text = `{"price":12.50,"rate":1.123456789012345678}`
+	const text = `{"price":12.50,"rate":1.10}`
 	if got, ok := wire.Promote(codec.Raw(codec.JSON{}, []byte(text)), nil); !ok || got.String() != text {
 		t.Errorf("got %s and ok = %t, want %s", got, ok, text)
+	}
+	if got, ok := wire.Promote(codec.Raw(codec.JSON{}, []byte("[1.123456789012345678]")), nil); ok {
+		t.Errorf("got %s, want a number that a float64 would round to stay in JSON", got)
 	}
 }
