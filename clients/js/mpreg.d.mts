@@ -210,7 +210,7 @@ declare class Command {
   prefer(...locs: (string | readonly string[])[]): this;
   /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
   atEach(...locs: (string | readonly string[])[]): this;
-  /** Makes atEach fail unless there are at least this many shards and none is missing. */
+  /** Makes atEach fail unless there are at least this many shards. Pass the number of all, or a lost shard may pass. */
   requireShards(count: number): this;
   /** Runs commands with the same key on the same node. The key may be the result of another command. */
   key(key: string | number | bigint | Command): this;
