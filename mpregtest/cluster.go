@@ -280,6 +280,9 @@ func (c *Cluster) Cut(from, to int) {
 // Heal undoes [Cluster.Partition] and [Cluster.Cut]: held bytes are delivered and blocked dials
 // complete. Frozen nodes stay frozen. Nodes that considered each other dead need a moment to
 // reconnect; see [Cluster.WaitConverged].
-func (c *Cluster) Heal() { c.network.cut(nil) }
+func (c *Cluster) Heal() {
+	c.network.unjam()
+	c.network.cut(nil)
+}
 
 func (c *Cluster) route(from, to int) route { return route{c.nodes[from].host, c.nodes[to].host} }

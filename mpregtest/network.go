@@ -18,6 +18,7 @@ type network struct {
 	ends    map[*conn]struct{} // all open connection ends
 	port    int                // the last ephemeral port assigned
 	cuts    map[route]struct{} // the blocked routes
+	jams    map[route]int      // the size of a write that gets a connection stuck; see jam.go
 	changed chan struct{}      // closed when blocked dials should retry
 }
 
@@ -77,6 +78,7 @@ func (n *network) connect(from *host, address string) (c *conn, again <-chan str
 	near, far := newConns(from, to, addr(net.JoinHostPort(from.name, strconv.Itoa(n.port))), addr(net.JoinHostPort(name, port)))
 	for _, end := range []*conn{near, far} {
 		end.host.conns[end], n.ends[end] = struct{}{}, struct{}{}
+		end.out.jam(false, n.jams[end.route()])
 	}
 	to.queue <- far // cannot block: capacity was checked under mu
 	return near, nil, nil
@@ -111,7 +113,7 @@ func (n *network) hasFaults() bool {
 			return true
 		}
 	}
-	return len(n.cuts) > 0
+	return len(n.cuts) > 0 || len(n.jams) > 0
 }
 
 // passes reports whether one host's bytes reach the other; mu is held.

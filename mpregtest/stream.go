@@ -34,6 +34,9 @@ type stream struct {
 	held  bool // nothing passes from the writer to the reader
 	muted bool // nothing passes from the reader to the writer
 
+	stuck   bool // like held, but for this connection alone; see jam.go
+	jamSize int  // if not 0, a write of this many bytes sets stuck
+
 	readerClosed, writerClosed bool
 	readerGone, writerGone     bool // the same, after the latency
 	readerCut, writerCut       bool // that end was cut permanently
@@ -55,13 +58,13 @@ func (s *stream) read(p []byte) (int, error) {
 		switch {
 		case s.readerClosed:
 			return 0, net.ErrClosed
-		case s.readerCut, s.writerCut && !s.held:
+		case s.readerCut, s.writerCut && !s.blocked():
 			return 0, syscall.ECONNRESET
 		case s.readDeadline.passed:
 			return 0, os.ErrDeadlineExceeded
 		case len(p) == 0:
 			return 0, nil
-		case s.held:
+		case s.blocked():
 		case arrived > 0:
 			s.changed.Broadcast()
 			n, err := s.buf.Read(p[:min(len(p), arrived)])
@@ -84,6 +87,9 @@ func (s *stream) write(p []byte) (n int, err error) {
 		s.changed.Wait()
 	}
 	s.writing = true
+	if s.jamSize > 0 && len(p) >= s.jamSize {
+		s.stuck = true
+	}
 	defer func() {
 		s.writing = false
 		s.changed.Broadcast()
@@ -135,6 +141,9 @@ func (s *stream) later(f func()) {
 	})
 }
 
+// blocked reports whether nothing passes from the writer to the reader. mu must be held.
+func (s *stream) blocked() bool { return s.held || s.stuck }
+
 // hold sets which directions are blocked.
 func (s *stream) hold(held, muted bool) {
 	s.mu.Lock()
@@ -147,7 +156,7 @@ func (s *stream) hold(held, muted bool) {
 func (s *stream) lost() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return !s.readerClosed && !s.held && (s.writerClosed || s.writerCut)
+	return !s.readerClosed && !s.blocked() && (s.writerClosed || s.writerCut)
 }
 
 // closeReader drops the bytes that were not read. It reports whether the reader
