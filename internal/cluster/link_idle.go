@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
-	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -13,7 +12,7 @@ import (
 // the network may have failed. An unused link works, but neither gossip nor calls need it.
 
 // markSilent makes calls avoid a member's links. The links stay open and are used again if they
-// receive data. Pending calls keep waiting until the member is declared dead; see also abandonCutLinks.
+// receive data. Pending calls keep waiting until the member is declared dead; see also checkCutLinks.
 // memberTable.mu must be held.
 func (c *Cluster) markSilent(id string, fx *effects) {
 	m := c.table.members[id]
@@ -22,9 +21,6 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 	}
 	m.gossipLink = nil
 	for _, l := range m.links {
-		if !l.silent {
-			l.silentSince = time.Now()
-		}
 		l.silent = true
 		l.Peer.MarkSilent()
 	}
@@ -35,16 +31,26 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 	}
 }
 
-// ActivityResumed makes a silent link usable again after it has received data.
+// ActivityResumed makes a silent link usable again after it has received data. A cut link waits for gossip instead. Its
+// peer may still send responses without receiving anything, but gossips only on a link on which it receives.
 func (c *Cluster) ActivityResumed(l *Link) {
 	c.table.mu.Lock()
 	var fx effects
-	if m := l.member; m != nil && !l.removed && l.silent {
-		l.silent = false
-		fx = c.reselectLink(m, gossip.Lost) // Lost applies only if no usable link is left
+	if l.member != nil && !l.removed && !l.cut {
+		fx = c.resume(l)
 	}
 	c.table.mu.Unlock()
 	c.apply(fx)
+}
+
+// resume makes l usable again if it is silent. memberTable.mu must be held.
+func (c *Cluster) resume(l *Link) effects {
+	if !l.silent {
+		return effects{}
+	}
+	l.silent = false
+	l.member.resumedAt = time.Now()
+	return c.reselectLink(l.member, gossip.Lost) // Lost applies only if no usable link is left
 }
 
 // abortDead aborts a silent link to a member that was declared dead. The error names the member, because the address of
@@ -54,31 +60,6 @@ func (c *Cluster) abortDead(l *Link) {
 	name := l.member.name
 	c.table.mu.Unlock()
 	l.session.Abort(fmt.Errorf("node %q stopped responding and was declared dead", name))
-}
-
-// cutTimeout is how long a link stays silent before it counts as cut. A frozen node is declared dead after the same
-// time.
-const cutTimeout = 4 * time.Second
-
-var errCut = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection stopped responding before the response arrived")
-
-// abandonCutLinks fails the repeatable calls on silent links to members that can be reached in another way. Such a
-// member is never declared dead, so the calls would wait for the keepalive timeout. A call is repeatable if its sender
-// may send it again; the other calls keep waiting. memberTable.mu must not be held.
-func (s *sender) abandonCutLinks() {
-	var cut []*Link
-	s.table.mu.Lock()
-	for _, m := range s.table.members {
-		for _, l := range m.links {
-			if l.silent && time.Since(l.silentSince) >= cutTimeout && s.hasRoute(m) {
-				cut = append(cut, l)
-			}
-		}
-	}
-	s.table.mu.Unlock()
-	for _, l := range cut {
-		l.Peer.AbandonRepeatable(errCut)
-	}
 }
 
 // linkIdleTimeout is how long a link must go without calls before retireUnused retires it.

@@ -49,6 +49,15 @@ func (s *sender) send(
 ) (*wire.Response, error) {
 	// A fetch only reads, so it may be abandoned on a silent link and sent again.
 	r.Repeatable = r.Repeatable || r.Fetch != nil
+	if relay := s.preferredRelay(m, q, r.Fetch != nil); relay != nil {
+		originalNode := r.Node
+		r.Node = m.ID
+		response, err := relay.Do(ctx, r, receiver)
+		if ctx.Err() != nil || !s.relayFailed(m, response, err) {
+			return response, err
+		}
+		r.Node = originalNode
+	}
 	if m.best.Load() != nil {
 		response, err := m.Do(ctx, r, receiver)
 		if !errors.Is(err, ErrNoLink) {
@@ -155,6 +164,19 @@ func (s *sender) relays(m *Member, q *route.Query, fetch bool) []*Member {
 		return nil
 	}
 	return s.monitorsOf(m, q)
+}
+
+// preferredRelay returns a relay that is better than a link to m, or nil; see [Member.PrefersRelay].
+func (s *sender) preferredRelay(m *Member, q *route.Query, fetch bool) *Member {
+	if !m.PrefersRelay() {
+		return nil
+	}
+	for _, relay := range s.relays(m, q, fetch) {
+		if relay.best.Load() != nil && !relay.PrefersRelay() {
+			return relay
+		}
+	}
+	return nil
 }
 
 // serves reports whether a node in the given state accepts a request. A draining node accepts only fetches of the

@@ -95,7 +95,9 @@ func (c *Cluster) onTimer() {
 		yield()
 	}
 	load := c.node.Local.InFlight()
+	ticked := false // unlike tickDue, it is true for only one of several concurrent calls
 	c.step(func(m *gossip.Machine, now time.Duration) {
+		ticked = m.NextTick() <= now
 		for _, peer := range c.table.members {
 			if l := peer.gossipLink; l != nil {
 				m.MarkActive(peer.ID, l.Peer.Link.LastReceived().Sub(c.table.epoch))
@@ -105,8 +107,8 @@ func (c *Cluster) onTimer() {
 		c.announcer.flush(m, now)
 		m.Advance(now)
 	})
-	if tickDue {
-		c.sender.abandonCutLinks()
+	if ticked {
+		c.checkCutLinks()
 	}
 }
 

@@ -13,6 +13,7 @@ type queue struct {
 	scheduler
 
 	ping     bool // a ping waits to be written
+	probe    bool // so does a ping without a timeout
 	wantPong bool // a pong waits to be written
 	// pong is the payload of the peer's latest ping. RFC 6455, section 5.5.3, allows ignoring older pings.
 	pong []byte
@@ -42,7 +43,7 @@ func (q *queue) admits(size, limit int) bool {
 func (q *queue) empty() bool { return q.scheduler.empty() && !q.hasControl() }
 
 // hasControl reports whether a control frame waits.
-func (q *queue) hasControl() bool { return q.ping || q.wantPong || q.closeFrame != nil }
+func (q *queue) hasControl() bool { return q.ping || q.probe || q.wantPong || q.closeFrame != nil }
 
 // takeClose returns the close frame, or nil while messages wait.
 func (q *queue) takeClose() []byte {

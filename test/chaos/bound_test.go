@@ -7,10 +7,11 @@ import (
 
 // The waits that the manual documents.
 const (
-	detection    = 8 * time.Second        // until a silent node is declared dead
-	keepalive    = 25 * time.Second       // until a client gives up a silent connection
-	dialStagger  = 250 * time.Millisecond // until a call is relayed, or a client dials its next URL
-	capacityPoll = 2 * time.Second        // until a command that was rejected for load is retried
+	detection       = 8 * time.Second        // until a silent node is declared dead
+	oneWayDetection = 10 * time.Second       // until a node gives up a connection on which only its peer can send
+	keepalive       = 25 * time.Second       // until a client gives up a silent connection
+	dialStagger     = 250 * time.Millisecond // until a call is relayed, or a client dials its next URL
+	capacityPoll    = 2 * time.Second        // until a command that was rejected for load is retried
 )
 
 // Round trips. A connection takes three: TCP, the websocket upgrade and HELLO.
@@ -37,7 +38,7 @@ func (d *deployment) callTime(g *graph, i int) time.Duration {
 		hops++
 	}
 	hop := d.trips(hopTrips)
-	if d.hidden > 0 || d.class == oneCut {
+	if d.hidden > 0 || d.class.cuts() {
 		hop += dialStagger
 	}
 	bytes := c.work.Size * (g.width(i) + c.work.Items)
@@ -93,6 +94,8 @@ func (d *deployment) faultTime(healthy time.Duration) time.Duration {
 		return healthy // everything may have to run again
 	case oneFreeze, oneCut:
 		return healthy + detection
+	case oneWayCut, oneJam:
+		return healthy + oneWayDetection
 	}
 	return 0
 }
@@ -104,7 +107,11 @@ func (d *deployment) bound(p *probe, tl *timeline, others []*probe) time.Duratio
 	for _, other := range others {
 		bound += d.healthyTime(other.graph)
 	}
-	if tl.eventful(p.at-detection, p.end()) {
+	unnoticed := detection // how long before the probe a fault may have begun
+	if d.class == oneWayCut || d.class == oneJam {
+		unnoticed = oneWayDetection
+	}
+	if tl.eventful(p.at-unnoticed, p.end()) {
 		bound += d.faultTime(healthy)
 	}
 	if d.class == oneFreeze && slices.Contains(p.nodes, d.victims[0]) {

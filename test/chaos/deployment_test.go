@@ -22,13 +22,16 @@ const (
 	oneKill    faultClass = "kill"
 	oneFreeze  faultClass = "freeze"
 	oneCut     faultClass = "cut"
+	oneWayCut  faultClass = "one-way cut"
+	oneJam     faultClass = "stuck connection"
 	oneHang    faultClass = "hang"
 	workerKill faultClass = "kill worker"
 )
 
 // faultClasses assigns a class to each seed, in turn. Their number is coprime to chainEvery.
 var faultClasses = []faultClass{
-	restarts, oneCut, noFault, oneKill, oneHang, scaling, oneFreeze, moves, restarts, workerKill, oneCut, oneKill, scaling,
+	restarts, oneCut, noFault, oneKill, oneHang, scaling, oneFreeze, moves, restarts, workerKill, oneWayCut, oneJam,
+	oneCut, oneKill, scaling,
 }
 
 // chainEvery is how many seeds there are for each one whose requests are mostly chains.
@@ -36,8 +39,11 @@ const chainEvery = 4
 
 // abrupt reports whether the fault interrupts running calls, which only idempotent ones survive.
 func (c faultClass) abrupt() bool {
-	return c == oneKill || c == oneFreeze || c == oneCut || c == workerKill
+	return c == oneKill || c == oneFreeze || c.cuts() || c == workerKill
 }
+
+// cuts reports whether the fault stops the connection between two nodes from delivering.
+func (c faultClass) cuts() bool { return c == oneCut || c == oneWayCut || c == oneJam }
 
 // frontNode is a seed that no scaling removes. It coordinates the requests that outlast DrainTimeout.
 const frontNode = 0
@@ -148,7 +154,7 @@ func (d *deployment) drawVictims(r *rand.Rand) {
 		d.victims = order[n : n+1+r.IntN(n)]
 	case oneKill, oneFreeze, oneHang, workerKill:
 		d.victims = order[:1]
-	case oneCut:
+	case oneCut, oneWayCut, oneJam:
 		// Two unreachable nodes have no connection to cut.
 		first := r.IntN(d.reachable())
 		order = slices.DeleteFunc(order, func(node int) bool { return node == first })

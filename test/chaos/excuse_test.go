@@ -53,7 +53,7 @@ var excuses = []excuse{
 			}
 			healthy := o.healthyTime(f.graph)
 			stalled := o.timeline.eventful(f.at, f.at+healthy) && o.timeline.eventful(f.end()-healthy, f.end())
-			return stalled && (o.class == oneFreeze || o.class == oneCut)
+			return stalled && (o.class == oneFreeze || o.class.cuts())
 		},
 	},
 	{

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -16,15 +17,15 @@ type fault struct {
 	at    time.Duration // since the scenario began
 	kind  string
 	node  int
-	other int   // the other end of a cut
+	other int   // the other end of a cut or a jam
 	group []int // one side of a partition
 	which int   // the function that is withdrawn, the client that hangs up, or the worker
 }
 
 func (f fault) String() string {
 	switch f.kind {
-	case "cut":
-		return fmt.Sprintf("cut %d-%d", f.node, f.other)
+	case "cut", "jam":
+		return fmt.Sprintf("%s %d-%d", f.kind, f.node, f.other)
 	case "partition":
 		return fmt.Sprintf("partition %v", f.group)
 	case "heal":
@@ -40,7 +41,7 @@ func (f fault) String() string {
 // undo has the action that ends each fault.
 var undo = map[string]string{
 	"kill": "restart", "drain": "restart", "freeze": "thaw", "partition": "heal", "cut": "heal", "withdraw": "offer", "hang up": "", "replace": "",
-	"kill worker": "restart worker",
+	"kill worker": "restart worker", "jam": "heal",
 }
 
 // newFaults returns the faults of a scenario, in order. Each ends some seconds
@@ -129,6 +130,8 @@ func (i *injector) strike(f fault) bool {
 		c.Partition(f.group)
 	case "cut":
 		c.Cut(f.node, f.other)
+	case "jam":
+		hook.Jam(c, f.node, f.other, 0)
 	case "heal":
 		c.Heal()
 	case "hang up":

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -222,7 +223,7 @@ func (o *operator) hang() {
 func (o *operator) strike() {
 	const period = 35 * time.Second // longer than any timeout of a connection
 	near := anyNode
-	if o.class == oneCut {
+	if o.class.cuts() {
 		near = oneOf(o.r, o.victims...)
 	}
 	lead := time.Second + o.lead()
@@ -260,6 +261,14 @@ func (o *operator) fail() (undo func()) {
 	case oneCut:
 		o.cluster.Cut(victim, o.victims[1])
 		o.cluster.Cut(o.victims[1], victim)
+		return o.cluster.Heal
+	case oneWayCut:
+		from := o.r.IntN(2)
+		o.cluster.Cut(o.victims[from], o.victims[1-from])
+		return o.cluster.Heal
+	case oneJam:
+		from := o.r.IntN(2)
+		hook.Jam(o.cluster, o.victims[from], o.victims[1-from], 0)
 		return o.cluster.Heal
 	}
 	o.workers.kill(victim, 0)

@@ -1,0 +1,209 @@
+package clustertest_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// largePacket is the size from which a path drops packets in these tests.
+const largePacket = 1400
+
+// A stuckRig is a cluster in which node 0 calls node 1, the only provider of the idempotent function wait.
+type stuckRig struct {
+	*mpregtest.Cluster
+	t    *testing.T
+	runs atomic.Int32
+}
+
+// stuckTrials runs a test with several seeds. What happens to a stuck connection depends on which node has dialed it, and
+// on the order of the nodes' random IDs.
+func stuckTrials(t *testing.T, name string, nodes int, test func(*stuckRig)) {
+	t.Helper()
+	trials := 6
+	if testing.Short() || nodes > 3 {
+		trials = 1
+	}
+	for trial := range trials {
+		inBubble(t, fmt.Sprint(name, " ", trial), func(t *testing.T) {
+			r := &stuckRig{t: t}
+			r.Cluster = mpregtest.NewCluster(t, nodes, mpregtest.Seeds(1+trial%3), mpregtest.Latency(time.Millisecond))
+			r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+			r.WaitConverged()
+			testkit.Must(t, r.call(0, 0, time.Second))
+			testkit.Pass(15 * time.Second)
+			test(r)
+		})
+	}
+}
+
+func (r *stuckRig) wait(ctx context.Context, d time.Duration, padding string) string {
+	r.runs.Add(1)
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return padding
+}
+
+func (r *stuckRig) call(takes time.Duration, size int, timeout time.Duration) error {
+	client := r.Node(0).Server().Client().With(mpreg.Timeout(timeout))
+	_, err := client.Call(r.t.Context(), "wait", takes, strings.Repeat("x", size))
+	return err
+}
+
+// load starts n calls at an interval, and returns the errors of those that fail.
+func (r *stuckRig) load(n int, interval time.Duration, call func(i int) error) (failures []error) {
+	var mu sync.Mutex
+	var calls sync.WaitGroup
+	for i := range n {
+		calls.Go(func() {
+			if err := call(i); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				failures = append(failures, err)
+			}
+		})
+		testkit.Pass(interval)
+	}
+	calls.Wait()
+	return failures
+}
+
+// isDirect reports whether a call takes a single round trip.
+func (r *stuckRig) isDirect() bool {
+	start := time.Now()
+	testkit.Must(r.t, r.call(0, 0, time.Second))
+	return time.Since(start) == 2*time.Millisecond // fake time is exact
+}
+
+// TestStuckConnectionMovesIdempotentCalls sends more than the connection buffers, so that some calls are still unsent.
+func TestStuckConnectionMovesIdempotentCalls(t *testing.T) {
+	for name, fault := range map[string]func(*mpregtest.Cluster){
+		"cut":             func(c *mpregtest.Cluster) { cutBothWays(c, 0, 1) },
+		"requests cut":    func(c *mpregtest.Cluster) { c.Cut(0, 1) },
+		"responses cut":   func(c *mpregtest.Cluster) { c.Cut(1, 0) },
+		"requests stuck":  func(c *mpregtest.Cluster) { hook.Jam(c, 0, 1, 0) },
+		"responses stuck": func(c *mpregtest.Cluster) { hook.Jam(c, 1, 0, 0) },
+	} {
+		test := func(r *stuckRig) {
+			fault(r.Cluster)
+			failures := r.load(60, 200*time.Millisecond, func(int) error { return r.call(0, 20_000, 10*time.Second) })
+			if len(failures) > 0 {
+				r.t.Errorf("%d calls failed: %v", len(failures), failures[0])
+			}
+		}
+		stuckTrials(t, name, 3, test)
+		if !testing.Short() {
+			stuckTrials(t, name+" among 20 nodes", 20, test)
+		}
+	}
+}
+
+// TestLateResponseDoesNotReviveCutConnection lets a response pass a connection whose other direction is cut.
+func TestLateResponseDoesNotReviveCutConnection(t *testing.T) {
+	stuckTrials(t, "requests cut", 3, func(r *stuckRig) {
+		r.Node(1).Server().MustRegister("slow", func() { testkit.Pass(12 * time.Second) })
+		r.WaitConverged()
+		slow := testkit.Later(func() (mpreg.Value, error) { return r.Node(0).Server().Client().Call(r.t.Context(), "slow") })
+		testkit.Pass(100 * time.Millisecond)
+		r.Cut(0, 1)
+		testkit.Must(r.t, (<-slow).Err)
+		testkit.Must(r.t, r.call(0, 0, time.Second))
+		r.Heal()
+		testkit.Pass(time.Second)
+		if !r.isDirect() {
+			r.t.Error("calls use a relay after the cut has ended")
+		}
+	})
+}
+
+// TestOneStuckConnectionIsReplaced checks that calls do not stay on a relay for a fault that has passed.
+func TestOneStuckConnectionIsReplaced(t *testing.T) {
+	stuckTrials(t, "twice, minutes apart", 3, func(r *stuckRig) {
+		for range 2 {
+			hook.Jam(r.Cluster, 0, 1, 0)
+			testkit.Must(r.t, r.call(0, 0, 10*time.Second))
+			testkit.Pass(5 * time.Second)
+			if !r.isDirect() {
+				r.t.Error("calls use a relay, although the new connection works")
+			}
+			testkit.Pass(70 * time.Second)
+		}
+	})
+}
+
+// TestPathThatDropsLargePackets makes every tenth call large, so that each new connection soon gets stuck.
+func TestPathThatDropsLargePackets(t *testing.T) {
+	for name, from := range map[string]int{"requests": 0, "responses": 1} {
+		stuckTrials(t, name, 3, func(r *stuckRig) {
+			call := func(i int) error {
+				if i%10 == 0 {
+					return r.call(0, 2*largePacket, time.Second)
+				}
+				return r.call(0, 0, time.Second)
+			}
+			hook.Jam(r.Cluster, from, 1-from, largePacket)
+			r.load(60, 500*time.Millisecond, call)
+			if failures := r.load(100, 500*time.Millisecond, call); len(failures) > 0 {
+				r.t.Errorf("%d calls failed after two connections got stuck: %v", len(failures), failures[0])
+			}
+			r.Heal()
+			testkit.Pass(2 * time.Minute)
+			if !r.isDirect() {
+				r.t.Error("calls still use a relay after the path was repaired")
+			}
+		})
+	}
+}
+
+// TestStuckConnectionWithoutRelay checks that calls use their connection again if the preferred relay goes away.
+func TestStuckConnectionWithoutRelay(t *testing.T) {
+	stuckTrials(t, "relay cut off", 3, func(r *stuckRig) {
+		for range 2 {
+			hook.Jam(r.Cluster, 0, 1, 0)
+			testkit.Must(r.t, r.call(0, 0, 10*time.Second))
+			testkit.Pass(5 * time.Second)
+			r.isDirect()
+		}
+		if r.isDirect() {
+			r.t.Fatal("calls do not prefer the relay")
+		}
+		cutBothWays(r.Cluster, 2, 1)
+		testkit.Pass(10 * time.Second)
+		testkit.Must(r.t, r.call(0, 0, 3*time.Second)) // the relay may first wait for a dial
+		r.Node(2).Kill()
+		testkit.Pass(time.Second)
+		testkit.Must(r.t, r.call(0, 0, time.Second))
+	})
+}
+
+// TestPausesKeepLongCalls pauses a provider repeatedly, so that gossip stops suspecting it. No connection counts as cut.
+func TestPausesKeepLongCalls(t *testing.T) {
+	stuckTrials(t, "provider", 3, func(r *stuckRig) {
+		r.runs.Store(0)
+		done := testkit.Later(func() (struct{}, error) { return struct{}{}, r.call(time.Minute, 0, 61*time.Second) })
+		for range 5 {
+			testkit.Pass(2 * time.Second)
+			r.Node(1).Freeze()
+			testkit.Pass(5500 * time.Millisecond)
+			r.Node(1).Thaw()
+		}
+		testkit.Must(r.t, (<-done).Err)
+		if runs := r.runs.Load(); runs != 1 {
+			r.t.Errorf("the function ran %d times, want once", runs)
+		}
+		if !r.isDirect() {
+			r.t.Error("calls use a relay, although no connection is stuck")
+		}
+	})
+}
