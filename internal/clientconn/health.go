@@ -71,10 +71,15 @@ func (cl *clientLink) probeWhileActive(interval time.Duration) error {
 		silent++
 		if silent > maxSilentProbes {
 			cl.abandon()
+			cl.silentSince = lastReceived
+			cl.reportSilence()
 			return errSilent
 		}
 	}
 }
+
+// hasRecovered reports whether the link has received data since it went silent. cl.silence must be done.
+func (cl *clientLink) hasRecovered() bool { return cl.Link.LastReceived().After(cl.silentSince) }
 
 // await waits for event. It fails if the link cannot take new calls any more.
 func await[T any](cl *clientLink, event <-chan T) error {

@@ -125,3 +125,29 @@ func leavesCrashedNode(c *cell) {
 		c.wantResult(c.await(req), "done")
 	}
 }
+
+func leavesSilentNode(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	spare := c.executingNode()
+	e := c.endpoint(callerToken)
+	proxy := testkit.NewProxy(c, e.urls[0])
+	defer proxy.Close() // or closing the client would wait for the node
+	e.urls = []string{proxy.URL, spare.URL()}
+	spare.network.refusesAccepts.Store(true) // or a slow machine could connect to it first
+	c.connect(e)
+	c.wantUsable()
+	spare.network.refusesAccepts.Store(false)
+	p := c.newProbe()
+	r := call("block", p.key)
+	r.idempotent = true
+	req, first := c.startRunning(r, p)
+	proxy.Freeze()
+	if _, early := c.awaitRun(req, p); early != nil {
+		c.Fatalf("the call was not sent to the other node: %v", early)
+	}
+	if first.ctx.Err() != nil {
+		c.Error("the second attempt has waited for the end of the first")
+	}
+	p.release()
+	c.wantResult(c.await(req), "done")
+}

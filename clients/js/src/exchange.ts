@@ -1,5 +1,6 @@
 import { clientClosed, codes, fromWire, messageOf, MpregError, notExecuted } from "./errors.js";
 import { after, backoff, Deferred, onAbort } from "./events.js";
+import { Hedge, isOutcome } from "./hedge.js";
 import { lostResponse } from "./link.js";
 import { encodeMessage } from "./messages.js";
 import { Attempts, classify, isNodeLoss, notStarted } from "./retry.js";
@@ -32,6 +33,7 @@ export class Exchange {
   readonly #onItem?: Receiver;
   readonly #upload?: Upload;
   readonly #attempts = new Attempts();
+  readonly #hedges: Hedge[] = []; // at most one for each attempt
   readonly #deadline: number;
   #traceparent?: string;
   #inFlight = false;
@@ -85,12 +87,19 @@ export class Exchange {
         return response;
       }
     } catch (error) {
-      throw error instanceof MpregError && error !== signal?.reason ? this.#attempts.conclude(error) : error;
+      throw error instanceof MpregError && error !== signal?.reason ? this.#conclude(error) : error;
     } finally {
       unsubscribe?.();
       this.#cancelTimer?.();
       this.#upload?.close(this.#connection.config.log);
     }
+  }
+
+  /** Returns the error for the caller, which must not understate what other attempts may have done. */
+  #conclude(last: MpregError): MpregError {
+    const error = this.#attempts.conclude(last);
+    if (error.executed === "no" && this.#hedges.some(({ sent }) => sent)) error.details.executed = "maybe";
+    return error;
   }
 
   /** Cancels the request, and makes run throw the reason. */
@@ -149,22 +158,56 @@ export class Exchange {
     });
   }
 
-  /** A request is encoded when its turn comes, so its timeout is current, and it can be withdrawn until then. */
   #attempt(link: Link): Promise<Incoming> {
-    return this.#waitFor((resolve, reject) => {
-      const u = this.#connection.nextID();
-      const withdraw = link.inTurn(() => {
-        try {
-          this.#write(u, link, resolve);
-        } catch (error) {
-          reject(error);
-        }
-      });
-      return () => {
-        withdraw();
-        link.cancel(u);
-      };
+    const { idempotent, onBehalfOf, onEvent } = this.#settings;
+    // Two attempts cannot share a stream, and a nested call has no other link to go to.
+    const streams = this.#request.stream || this.#upload || onEvent;
+    if (idempotent && !streams && onBehalfOf == null) return this.#attemptWithHedge(link);
+    return this.#waitFor((resolve, reject) => this.#send(link, resolve, reject));
+  }
+
+  /** Makes one attempt, and a second on the next link if the first goes silent. */
+  async #attemptWithHedge(link: Link): Promise<Incoming> {
+    const first = new Deferred<Incoming>();
+    let hedge: Hedge | undefined;
+    let cancelFirst: Cancel | undefined;
+    const unsubscribe = link.onSilence(() => {
+      hedge = new Hedge(this.#connection, link, (u, next) => this.#encode(u, next));
+      this.#hedges.push(hedge);
+      void hedge.outcome.then((outcome) => outcome && first.resolve(outcome));
     });
+    const outcome = async () => {
+      const response = await first.promise;
+      unsubscribe();
+      return isOutcome(response) ? response : ((await hedge?.outcome) ?? response);
+    };
+    try {
+      return await this.#waitFor((resolve, reject) => {
+        cancelFirst = this.#send(link, first.resolve, reject);
+        void outcome().then(resolve);
+        return () => {}; // both attempts are canceled below
+      });
+    } finally {
+      unsubscribe();
+      cancelFirst?.();
+      hedge?.cancel();
+    }
+  }
+
+  /** A request is encoded when its turn comes, so its timeout is current, and it can be withdrawn until then. */
+  #send(link: Link, resolve: (response: Incoming) => void, reject: (reason: unknown) => void): Cancel {
+    const u = this.#connection.nextID();
+    const withdraw = link.inTurn(() => {
+      try {
+        this.#write(u, link, resolve);
+      } catch (error) {
+        reject(error);
+      }
+    });
+    return () => {
+      withdraw();
+      link.cancel(u);
+    };
   }
 
   #write(u: string, link: Link, resolve: (response: Incoming) => void): void {

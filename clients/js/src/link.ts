@@ -65,6 +65,8 @@ export class Link {
   readonly #writer: Writer;
   readonly #pending = new Map<string, Receiver>();
   readonly #closed = new AbortController();
+  readonly #silenceListeners = new Set<() => void>();
+  #receivedAtSilence?: number; // set when the node stops responding
   #keepalive?: Keepalive;
   #verification?: Deferred<void>;
   #holds = 0;
@@ -193,6 +195,17 @@ export class Link {
     if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n, bytes: bytes || undefined }));
   }
 
+  /** Calls listener if the node stops responding. */
+  onSilence(listener: () => void): Cancel {
+    this.#silenceListeners.add(listener);
+    return () => void this.#silenceListeners.delete(listener);
+  }
+
+  /** Whether data has arrived since the node stopped responding. */
+  get recovered(): boolean {
+    return this.#received() !== this.#receivedAtSilence;
+  }
+
   /** Keeps the link open even if it is retired, until release is called. */
   hold(): void {
     this.#holds++;
@@ -273,14 +286,28 @@ export class Link {
   #monitor(): void {
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
-      received: () => this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0),
+      received: () => this.#received(),
       expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
-      unresponsive: () => this.retire(silent),
+      unresponsive: () => {
+        this.retire(silent);
+        this.#reportSilence();
+      },
       bytesInTransit: () => this.#bytesInTransit(),
       isReachable: () => this.#isReachable(),
       lost: () => this.close(silent),
     }, this.#config.keepalive || Infinity);
+  }
+
+  #received(): number {
+    return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
+  }
+
+  #reportSilence(): void {
+    if (this.#bytesInTransit() > 0) return; // the link may only be slow, and a second transfer would make that worse
+    this.#receivedAtSilence = this.#received();
+    for (const listener of this.#silenceListeners) listener();
+    this.#silenceListeners.clear();
   }
 
   #bytesInTransit(): number {

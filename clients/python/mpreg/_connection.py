@@ -58,12 +58,13 @@ class Listener(Protocol):
 class Pending:
     """A request that is waiting for its response. A local failure takes the form of a response too."""
 
-    __slots__ = ("listener", "outgoing", "response", "u")
+    __slots__ = ("listener", "on_silence", "outgoing", "response", "u")
 
     def __init__(self, u: str, outgoing: Outgoing, listener: Listener | None, response: asyncio.Future[Message]):
         self.u = u
         self.outgoing = outgoing
         self.listener = listener
+        self.on_silence: Callable[[Pending], None] | None = None  # called if the node stops responding
         self.response = response
 
 
@@ -101,6 +102,7 @@ class Connection:
         self._on_message = on_message
         self._pending: dict[str, Pending] = {}
         self._last_id = 0
+        self._reads_at_silence: int | None = None  # set when the node stops responding
         self._missed = False  # a request was given up since bytes last arrived
         self._interval = min(PROBE_INTERVAL, settings.ping_interval)
         self._idle_interval = min(IDLE_INTERVAL, settings.ping_interval)
@@ -302,3 +304,17 @@ class Connection:
             if probes > MAX_SILENT_PROBES:
                 # The link may just be slow, and then requests that wait for bandwidth gain nothing by moving.
                 self.leave(move_unwritten=websocket.holding)
+                self._report_silence()
+
+    def _report_silence(self) -> None:
+        if self._reads_at_silence is not None:
+            return
+        self._reads_at_silence = self._websocket.reads
+        for pending in self._pending.values():
+            if pending.on_silence is not None:
+                pending.on_silence(pending)
+
+    @property
+    def recovered(self) -> bool:
+        """Whether bytes have arrived since the node stopped responding."""
+        return self._websocket.reads != self._reads_at_silence

@@ -94,6 +94,11 @@ def _is_node_loss(failure: Error) -> bool:
     return failure.code == UNAVAILABLE and about_node and failure.executed != "yes"
 
 
+def _is_outcome(response: Message) -> bool:
+    """Reports whether a response has a result or a function's own error, so that no other attempt can do better."""
+    return not response.get("error") or from_wire(response["error"]).executed == "yes"
+
+
 class Exchange:
     """A request from its first attempt to its outcome. Any thread may create it, and one event loop runs it."""
 
@@ -126,7 +131,10 @@ class Exchange:
                 self._annotate(error)
                 raise
             renewals = connection.login.renewals if connection.login else 0
-            response = await self._send(connection)
+            if self._may_hedge():
+                response = await self._send_hedged(connection, source)
+            else:
+                response = await self._send(connection)
             if not response.get("error"):
                 return response
             failure = self._failure_of(response)
@@ -201,10 +209,52 @@ class Exchange:
     def _attaches(self, connection: Connection) -> bool:
         return connection.attach and self._options.codec != "json"
 
-    async def _send(self, connection: Connection) -> Message:
+    def _may_hedge(self) -> bool:
+        """Reports whether the request may run twice at once. Two attempts cannot share a stream."""
+        return self._options.idempotent and self._window is None and self._upload is None and self.on_event is None
+
+    async def _send_hedged(self, connection: Connection, source: Pool | Pinned) -> Message:
+        """Makes one attempt, and a second on the next connection if the first goes silent.
+
+        The first attempt goes on, because its node may only be paused, and may be the function's only provider.
+        """
+        hedge: asyncio.Task[Message | None] | None = None
+
+        def start_hedge(first: Pending) -> None:
+            nonlocal hedge
+            hedge = connection.loop.create_task(self._hedge(connection, first, source))
+
+        try:
+            response = await self._send(connection, start_hedge)
+            if hedge is None or _is_outcome(response) or (second := await hedge) is None:
+                return response
+            if _is_outcome(second):
+                return second
+            if not self._not_started(failure := from_wire(second["error"])):
+                self._started.append(failure)
+            return response
+        finally:
+            if hedge is not None:
+                hedge.cancel()
+
+    async def _hedge(self, silent: Connection, first: Pending, source: Pool | Pinned) -> Message | None:
+        """Returns the response to a second attempt, or None if none was made."""
+        try:
+            connection = source.usable() or await source.acquire(self._deadline, False)
+            if connection is silent or silent.recovered:
+                return None
+            response = await self._send(connection)
+        except Exception:  # the request was not sent, so the first attempt decides
+            return None
+        if _is_outcome(response):
+            silent.fail(first, CANCELED, "another node has responded")
+        return response
+
+    async def _send(self, connection: Connection, on_silence: Callable[[Pending], None] | None = None) -> Message:
         """Makes one attempt, and returns its response."""
         u = connection.next_id()
         pending = connection.request(u, lambda: self._encode(u, connection), self)
+        pending.on_silence = on_silence
         self._attempt = connection, pending
         timer = None
         if self._deadline < math.inf:

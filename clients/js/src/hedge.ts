@@ -1,0 +1,72 @@
+import { Deferred } from "./events.js";
+import type { Connection } from "./connection.js";
+import type { Cancel } from "./events.js";
+import type { Link } from "./link.js";
+import type { Encoded } from "./messages.js";
+import type { Incoming } from "./protocol.js";
+
+/** Reports whether a response has a result or a function's own error, so that no other attempt can do better. */
+export function isOutcome(response: Incoming): boolean {
+  return !response.error || response.error.details?.executed === "yes";
+}
+
+/**
+ * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
+ * may only be paused, and may be the function's only provider.
+ */
+export class Hedge {
+  /** Whether the request was written, and so may have run. */
+  sent = false;
+  readonly #connection: Connection;
+  readonly #silent: Link;
+  readonly #encode: (u: string, link: Link) => Encoded;
+  readonly #outcome = new Deferred<Incoming | undefined>();
+  #cancel?: Cancel;
+
+  constructor(connection: Connection, silent: Link, encode: (u: string, link: Link) => Encoded) {
+    this.#connection = connection;
+    this.#silent = silent;
+    this.#encode = encode;
+    const link = connection.current();
+    if (link) this.#send(link);
+    else if (connection.closed) this.cancel();
+    else this.#cancel = connection.wait({ connected: (next) => this.#send(next), failed: () => this.cancel() }, true);
+  }
+
+  /** Resolves to undefined if the attempt ends without an outcome; see isOutcome. */
+  get outcome(): Promise<Incoming | undefined> {
+    return this.#outcome.promise;
+  }
+
+  cancel(): void {
+    this.#cancel?.();
+    this.#outcome.resolve(undefined);
+  }
+
+  #send(link: Link): void {
+    const u = this.#connection.nextID();
+    const withdraw = link.inTurn(() => this.#write(u, link));
+    this.#cancel = () => {
+      withdraw();
+      link.cancel(u);
+    };
+  }
+
+  #write(u: string, link: Link): void {
+    const data = link.writable && !this.#silent.recovered ? this.#tryEncode(u, link) : undefined;
+    if (data === undefined) {
+      this.#outcome.resolve(undefined);
+      return;
+    }
+    this.sent = true;
+    link.request(u, data, (response) => this.#outcome.resolve(isOutcome(response) ? response : undefined));
+  }
+
+  #tryEncode(u: string, link: Link): Encoded | undefined {
+    try {
+      return this.#encode(u, link);
+    } catch {
+      return undefined; // the deadline has passed, which the first attempt reports
+    }
+  }
+}

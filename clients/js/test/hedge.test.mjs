@@ -1,0 +1,75 @@
+// An idempotent request on a silent link is sent again, and the first outcome counts.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { connected, outcome, stopClock, twoNodes } from "./support.mjs";
+
+/** Returns a client whose first node has gone silent. */
+async function silenced(t) {
+  stopClock(t);
+  const [a, b] = await twoNodes(t);
+  const { cluster, peer } = await connected(t, [a, b], { keepalive: 6400 });
+  peer.silent = true;
+  return { cluster, first: peer, b };
+}
+
+/** Returns a call that two nodes have received, with their ends of the links and the requests. */
+async function hedged(t) {
+  const { cluster, first, b } = await silenced(t);
+  const call = cluster.with({ idempotent: true }).call("f");
+  const request = await first.next();
+  const second = await b.next();
+  return { call, first, request, second, hedge: await second.next() };
+}
+
+const scenarios = {
+  async "the second node responds"(t) {
+    const { call, first, second, hedge } = await hedged(t);
+    second.succeed(hedge, "second");
+    assert.equal(await call, "second");
+    assert.equal((await first.next()).role, "cancel");
+  },
+
+  async "the paused node responds"(t) {
+    const { call, first, request, second } = await hedged(t);
+    first.succeed(request, "first");
+    assert.equal(await call, "first");
+    assert.equal((await second.next()).role, "cancel");
+  },
+
+  async "the paused node is the only provider"(t) {
+    const { call, first, request, second, hedge } = await hedged(t);
+    second.fail(hedge, 1012, { executed: "no", command: "f" });
+    await second.sync();
+    first.succeed(request, "first");
+    assert.equal(await call, "first");
+  },
+
+  async "the hedge outlives the first link"(t) {
+    const { call, first, second, hedge } = await hedged(t);
+    first.tcp.resetAndDestroy();
+    await second.sync();
+    await second.sync();
+    second.succeed(hedge, "second");
+    assert.equal(await call, "second");
+  },
+
+  async "an error says that the hedge may have run"(t) {
+    const { call, first, request, second, hedge } = await hedged(t);
+    second.fail(hedge, 1012, { executed: "maybe", command: "f" });
+    first.fail(request, 1001, { executed: "no", command: "f" });
+    assert.deepEqual(await outcome(call), [1001, "maybe"]);
+  },
+
+  async "other calls only wait"(t) {
+    const { cluster, first, b } = await silenced(t);
+    const charge = cluster.call("charge");
+    const request = await first.next();
+    const call = cluster.with({ idempotent: true }).call("f");
+    const second = await b.next();
+    assert.equal((await second.answer(1)).cmds[0].fun, "f");
+    first.succeed(request, "once");
+    assert.deepEqual([await call, await charge, second.values], [1, "once", []]);
+  },
+};
+
+for (const [name, scenario] of Object.entries(scenarios)) test(name, scenario);

@@ -1,0 +1,64 @@
+"""An idempotent request on a silent connection is sent again, and the first outcome counts."""
+
+import asyncio
+
+import mpreg
+from tests.fakenode import PATIENCE, AsyncCase, echo, freezing, ignore
+
+
+class HedgeTest(AsyncCase):
+    async def hedged(self, **options):
+        """Returns a call that two nodes have received, and for each node its peer and the request."""
+        a, b = self.node(freezing), self.node(ignore)
+        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE)
+        call = asyncio.create_task(cluster.options(idempotent=True, **options).call("f"))
+        return call, await a.next(), await b.next()
+
+    async def test_second_node_responds(self):
+        call, (first, _), (second, request) = await self.hedged()
+        second.respond(request, {"f": "second"})
+        self.assertEqual(await call, "second")
+        first.node.awake.set()
+        await first.node.next("cancel")
+
+    async def test_paused_node_responds(self):
+        call, (first, request), (second, _) = await self.hedged()
+        first.respond(request, {"f": "first"})
+        self.assertEqual(await call, "first")
+        await second.node.next("cancel")
+
+    async def test_paused_node_is_the_only_provider(self):
+        call, (first, request), (second, hedge) = await self.hedged()
+        await self.reject(second, hedge, "no")
+        first.respond(request, {"f": "first"})
+        self.assertEqual(await call, "first")
+
+    async def test_hedge_outlives_the_first_connection(self):
+        call, (first, _), (second, request) = await self.hedged()
+        first.node.stop()
+        await self.ended(first)
+        second.respond(request, {"f": "second"})
+        self.assertEqual(await call, "second")
+        self.assertEqual(len(second.node.received()), 1)
+
+    async def test_error_says_that_the_hedge_may_have_run(self):
+        call, (first, request), (second, hedge) = await self.hedged()
+        await self.reject(second, hedge, "maybe")
+        first.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
+        await self.fails(call, mpreg.NOT_FOUND, "maybe")
+
+    async def test_other_calls_only_wait(self):
+        a, b = self.node(freezing), self.node(echo)
+        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE)
+        charge = asyncio.create_task(cluster.call("charge"))
+        peer, request = await a.next()
+        self.assertEqual(await cluster.options(idempotent=True).call("f", 1), 1)
+        peer.respond(request, {"charge": "once"})
+        self.assertEqual(await charge, "once")
+        self.assertEqual([message["cmds"][0]["fun"] for message in b.received()], ["f"])
+
+    async def reject(self, peer, request, executed):
+        """Fails a request, and returns when the client has handled that."""
+        peer.fail(request, mpreg.UNAVAILABLE, executed=executed, command="f")
+        peer.close(1000, "")
+        await self.ended(peer)

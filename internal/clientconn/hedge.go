@@ -1,0 +1,73 @@
+package clientconn
+
+import (
+	"context"
+
+	"github.com/mpreg/mpreg/internal/rpc"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+// When a link goes silent, its pending idempotent requests are hedged: each is sent again on the next link, and the first
+// outcome counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
+// fail if that node is the only provider of its function.
+
+// attempt makes one attempt to execute a request on cl, and hedges it if cl goes silent.
+func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wire.Response, error) {
+	// Two attempts cannot share a stream, and another node cannot respond for this one.
+	if !rt.Idempotent || rt.Receiver != nil || rt.Request.Input() != nil || isNodeSpecific(rt.Request) {
+		return c.sendOn(ctx, cl, rt)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	h := &hedge{request: *rt.Request, done: make(chan struct{})}
+	stop := context.AfterFunc(cl.silence, func() {
+		defer close(h.done)
+		h.run(ctx, cl)
+		if isOutcome(h.response) {
+			cancel()
+		}
+	})
+	response, err := c.sendOn(ctx, cl, rt)
+	if stop() {
+		return response, err
+	}
+	if isOutcome(response) {
+		cancel()
+	}
+	<-h.done
+	switch {
+	case isOutcome(response) || !h.mayHaveRun:
+		return response, err
+	case isOutcome(h.response):
+		return h.response, nil
+	}
+	return nil, failureOf(response, err).WithExecuted(rpcerr.ExecutedMaybe)
+}
+
+// A hedge is the second attempt of a request whose link has gone silent.
+type hedge struct {
+	request wire.Request // a copy, because sending sets the timeout
+	done    chan struct{}
+
+	// These are set when done is closed.
+	response   *wire.Response // nil if there is none
+	mayHaveRun bool
+}
+
+// run sends the request on the link that follows silent.
+func (h *hedge) run(ctx context.Context, silent *clientLink) {
+	c := silent.conn
+	next, err := c.getLink(ctx, true)
+	if err != nil || silent.hasRecovered() {
+		return
+	}
+	h.response, err = c.sendOn(ctx, next, &RoundTrip{Request: &h.request, Buffer: rpc.NewExchange()})
+	h.mayHaveRun = isOutcome(h.response) || !notStarted(&h.request, failureOf(h.response, err))
+}
+
+// isOutcome reports whether a response, which may be nil, has a result or a function's own error. After any other
+// failure, the other attempt may do better.
+func isOutcome(response *wire.Response) bool {
+	return response != nil && (response.Error == nil || response.Error.Executed == rpcerr.ExecutedYes)
+}

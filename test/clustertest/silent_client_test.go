@@ -1,0 +1,143 @@
+package clustertest_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// A silentRig has a client whose node, the first of three, is about to freeze.
+type silentRig struct {
+	*mpregtest.Cluster
+	client   *mpreg.Client
+	runs     atomic.Int32
+	finished atomic.Int32 // runs that were not canceled
+}
+
+// newSilentRig registers f on the providers. f waits for a number of seconds, and fails if that is negative.
+func newSilentRig(t *testing.T, urls, providers []int) *silentRig {
+	t.Helper()
+	r := &silentRig{Cluster: mpregtest.NewCluster(t, 3, mpregtest.Latency(time.Millisecond))}
+	for _, i := range providers {
+		r.Node(i).Server().MustRegister("f", func(ctx context.Context, seconds int) (int, error) {
+			r.runs.Add(1)
+			if seconds < 0 {
+				return 0, errors.New("negative")
+			}
+			select {
+			case <-time.After(time.Duration(seconds) * time.Second):
+				r.finished.Add(1)
+				return i, nil
+			case <-ctx.Done():
+				return 0, ctx.Err()
+			}
+		})
+	}
+	r.WaitConverged()
+	r.client = r.ClientOf(urls, mpreg.WithoutDiscovery())
+	testkit.Must(t, r.client.Ready(t.Context()))
+	return r
+}
+
+func (r *silentRig) start(t *testing.T, seconds int, options ...mpreg.CallOption) <-chan testkit.Outcome[int] {
+	return testkit.Later(func() (int, error) {
+		var node int
+		v, err := r.client.With(options...).Call(t.Context(), "f", seconds)
+		if err == nil {
+			err = v.Decode(&node)
+		}
+		return node, err
+	})
+}
+
+// pause freezes the client's node shortly after the calls have begun, and thaws it again.
+func (r *silentRig) pause(d time.Duration) {
+	testkit.Pass(100 * time.Millisecond)
+	r.Node(0).Freeze()
+	testkit.Pass(d)
+	r.Node(0).Thaw()
+}
+
+func TestSilentNodeDoesNotHoldIdempotentCalls(t *testing.T) {
+	limit := mpreg.Timeout(4500 * time.Millisecond)
+	inBubble(t, "more calls than the retry budget allows", func(t *testing.T) {
+		r := newSilentRig(t, []int{0, 1}, []int{1})
+		r.Node(0).Freeze()
+		var calls sync.WaitGroup
+		for range 300 {
+			calls.Go(func() {
+				if got := <-r.start(t, 0, mpreg.Idempotent(), limit); got.Err != nil || got.Value != 1 {
+					t.Errorf("got %v, %v", got.Value, got.Err)
+				}
+			})
+		}
+		calls.Wait()
+	})
+	inBubble(t, "the function's own error", func(t *testing.T) {
+		r := newSilentRig(t, []int{0, 1}, []int{1})
+		r.Node(0).Freeze()
+		err := (<-r.start(t, -1, mpreg.Idempotent(), limit)).Err
+		if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Executed != mpreg.ExecutedYes {
+			t.Errorf("got %v, want the error of the function", err)
+		}
+	})
+	inBubble(t, "a call that outlasts the first connection", func(t *testing.T) {
+		r := newSilentRig(t, []int{0, 1}, []int{1})
+		r.Node(0).Freeze()
+		testkit.Must(t, (<-r.start(t, 60, mpreg.Idempotent(), mpreg.Timeout(65*time.Second))).Err)
+		if runs := r.runs.Load(); runs != 1 {
+			t.Errorf("the function ran %d times, want once", runs)
+		}
+	})
+}
+
+// TestPausedNodeKeepsItsCalls checks that a second attempt does no harm if the node was only paused.
+func TestPausedNodeKeepsItsCalls(t *testing.T) {
+	for name, test := range map[string]struct {
+		urls, providers []int
+		options         []mpreg.CallOption
+		runs            int32
+	}{
+		"not idempotent":  {[]int{0, 1}, []int{0, 1}, nil, 1},
+		"only URL":        {[]int{0}, []int{0}, []mpreg.CallOption{mpreg.Idempotent()}, 1},
+		"only provider":   {[]int{0, 1}, []int{0}, []mpreg.CallOption{mpreg.Idempotent()}, 0},
+		"other providers": {[]int{0, 1}, []int{1}, []mpreg.CallOption{mpreg.Idempotent()}, 2},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newSilentRig(t, test.urls, test.providers)
+			done := r.start(t, 30, append(test.options, mpreg.Timeout(31*time.Second))...)
+			r.pause(5500 * time.Millisecond)
+			testkit.Must(t, (<-done).Err)
+			testkit.Pass(time.Minute)
+			if runs := r.runs.Load(); test.runs > 0 && runs != test.runs {
+				t.Errorf("the function ran %d times, want %d", runs, test.runs)
+			}
+			if finished := r.finished.Load(); finished != 1 {
+				t.Errorf("the function finished %d times, want once", finished)
+			}
+		})
+	}
+}
+
+// TestHedgeOfSilentNodeMayHaveRun lets the first attempt fail as not executed, after the second has lost its provider.
+func TestHedgeOfSilentNodeMayHaveRun(t *testing.T) {
+	inBubble(t, "not found", func(t *testing.T) {
+		r := newSilentRig(t, []int{0, 1}, []int{2})
+		r.Node(0).Freeze()
+		done := r.start(t, 30, mpreg.Idempotent())
+		testkit.Pass(5 * time.Second)
+		r.Node(2).Kill()
+		r.Node(0).Thaw()
+		err := (<-done).Err
+		if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Executed != mpreg.ExecutedMaybe || r.runs.Load() != 1 {
+			t.Errorf("got %v after %d runs, want an error that says that the function may have run", err, r.runs.Load())
+		}
+	})
+}
