@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/gossip"
@@ -22,12 +23,13 @@ const (
 	// exceeds the longest pause that a node survives.
 	pauseTicks = 8
 
-	// repeatedPauseWindow is how long after one pause a member's silence counts as another. Gossip does not suspect a
+	// repeatedPauseWindow is how long after one silence of a member the next counts as a pause. Gossip does not suspect a
 	// node again that has just refuted a suspicion, so the member's state says nothing about such a pause.
 	repeatedPauseWindow = 20 * time.Second
 )
 
-var errCut = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "connection stopped responding before the response arrived")
+// ErrCut is the cause of the failure of a request on a cut link, whether it was sent or still queued.
+var ErrCut = errors.New("connection stopped responding before the response arrived")
 
 // checkCutLinks fails the repeatable calls on cut links. A call is repeatable if its sender may send it again; the other
 // calls keep waiting. It must be called once per tick. memberTable.mu must not be held.
@@ -55,7 +57,7 @@ func (c *Cluster) checkCutLinks() {
 		l.Peer.Link.Probe() // only the best link carries heartbeats, so another one is quiet even if it works
 	}
 	for _, l := range found.cut {
-		l.Peer.AbandonRepeatable(errCut)
+		l.Peer.AbandonRepeatable(rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "%w", ErrCut))
 	}
 }
 
@@ -69,7 +71,8 @@ type cutLinks struct {
 // check judges a link other than its member's best. memberTable.mu must be held.
 func (f *cutLinks) check(l *Link, s *sender) {
 	m := l.member
-	if !l.silent { // a probe would keep the peer from noticing that only the other direction works
+	// If a silent link still receives nothing, a probe would keep the peer from noticing that only one direction works.
+	if !l.silent || l.quietTicks == 0 {
 		f.replaced = append(f.replaced, l)
 	}
 	if l.quietTicks < m.ticksUntilCut() || !s.hasRoute(m) {
@@ -106,7 +109,7 @@ func (m *Member) responds() bool {
 
 // ticksUntilCut returns after how many quiet ticks a link to m counts as cut. memberTable.mu must be held.
 func (m *Member) ticksUntilCut() int {
-	mayBePaused := m.best.Load() != nil || m.state == gossip.Suspect || time.Since(m.resumedAt) < repeatedPauseWindow
+	mayBePaused := m.best.Load() != nil || m.state == gossip.Suspect || m.silentAgain
 	switch {
 	case mayBePaused && !m.responds():
 		return pauseTicks

@@ -20,6 +20,8 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 		return
 	}
 	m.gossipLink = nil
+	m.silentAgain = time.Since(m.silentAt) < repeatedPauseWindow
+	m.silentAt = time.Now()
 	for _, l := range m.links {
 		l.silent = true
 		l.Peer.MarkSilent()
@@ -49,7 +51,6 @@ func (c *Cluster) resume(l *Link) effects {
 		return effects{}
 	}
 	l.silent = false
-	l.member.resumedAt = time.Now()
 	return c.reselectLink(l.member, gossip.Lost) // Lost applies only if no usable link is left
 }
 

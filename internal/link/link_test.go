@@ -375,6 +375,26 @@ func TestAbort(t *testing.T) {
 	})
 }
 
+// TestProbeStartsNoTimeout probes a peer that reads nothing for longer than PingTimeout, and then responds.
+func TestProbeStartsNoTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, peer := newHost(t, link.Config{PingInterval: time.Hour, PingTimeout: time.Second}, true).peer(t, false)
+		serve(t, server, newInbox())
+		server.Probe()
+		testkit.Pass(5 * time.Second)
+		reading := testkit.Later(func() (int, error) {
+			kind, _, err := peer.NextReader()
+			return kind, err
+		})
+		synctest.Wait()
+		if err := server.Err(); err != nil || !server.LastReceived().Equal(time.Now()) {
+			t.Errorf("the link ended with %v, and last received data %v ago", err, time.Since(server.LastReceived()))
+		}
+		_ = peer.Close()
+		<-reading
+	})
+}
+
 func TestLastReceived(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, peer := newHost(t, link.Config{}, true).peer(t, false)
