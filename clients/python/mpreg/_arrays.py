@@ -41,14 +41,16 @@ class Array:
     shape: tuple[int, ...]
     tag: int | None  # None for booleans, which have no typed array
     data: memoryview
+    nullable: bool = False  # NaN and the infinities are null in JSON, instead of an error
 
     def tolist(self) -> Any:
         import numpy
 
-        return numpy.frombuffer(self.data, _format(self.tag)).reshape(self.shape).tolist()
+        array = numpy.frombuffer(self.data, _format(self.tag)).reshape(self.shape)
+        return (numpy.where(numpy.isfinite(array), array, numpy.array(None)) if self.nullable else array).tolist()
 
 
-def from_numpy(array: Any) -> Array | None:
+def from_numpy(array: Any, nullable: bool = False) -> Array | None:
     """Copies an array, or returns None if its elements are neither numbers of up to 64 bits nor booleans."""
     import numpy
 
@@ -57,7 +59,12 @@ def from_numpy(array: Any) -> Array | None:
         return None
     # Unlike tobytes, numpy's allocator asks for huge pages, which makes a large copy several times faster.
     data = numpy.array(array, _format(tag), order="C")
-    return Array(array.shape, tag, data.reshape(-1).view("u1").data)
+    return Array(array.shape, tag, data.reshape(-1).view("u1").data, nullable)
+
+
+def as_nullable(value: Any) -> Any:
+    """Returns a value whose arrays of floats have the JSON form that pydantic gives to their lists."""
+    return _map(value, lambda array: from_numpy(array, nullable=True) if array.dtype.kind == "f" else array)
 
 
 @functools.cache
@@ -110,8 +117,13 @@ def stand_ins(value: Any) -> Iterator[Any]:
         issued.append((weakref.ref(result), array))
         return result
 
+    def stand_in(array: Any) -> Any:
+        result = array.view(_stand_in_class())
+        result.tolist = lambda: placeholder(array)  # not in the class, because a slice must list its own elements
+        return result
+
     try:
-        yield _with_tolist(value, placeholder)
+        yield _map(value, stand_in)
     finally:
         for reference, array in issued:
             if (kept := reference()) is not None:  # as by a cache
@@ -119,17 +131,18 @@ def stand_ins(value: Any) -> Iterator[Any]:
                 kept[:] = array.tolist()
 
 
-def _with_tolist(value: Any, tolist: Callable[[Any], Any]) -> Any:
+def _map(value: Any, convert: Callable[[Any], Any]) -> Any:
+    """Returns a copy of a value in which convert has replaced each binary array."""
+    if type(value) in _SCALARS or isinstance(value, Array):
+        return value
     if is_binary(value):
-        stand_in = value.view(_stand_in_class())
-        stand_in.tolist = lambda: tolist(value)  # not in the class, because a slice must list its own elements
-        return stand_in
+        return convert(value)
     if type(value) is dict:
-        return {key: _with_tolist(part, tolist) for key, part in value.items()}
+        return {key: _map(part, convert) for key, part in value.items()}
     if type(value) in (list, tuple):
-        return type(value)(_with_tolist(part, tolist) for part in value)
+        return type(value)(_map(part, convert) for part in value)
     if hasattr(value, "__pydantic_validator__") or dataclasses.is_dataclass(value):
-        return replaced(value, _with_tolist(vars(value), tolist))
+        return replaced(value, _map(vars(value), convert))
     return value
 
 

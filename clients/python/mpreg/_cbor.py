@@ -6,6 +6,7 @@ placeholders before cbor2 sees them, in both directions.
 
 from __future__ import annotations
 
+import dataclasses
 import datetime
 import os
 from collections.abc import Iterator
@@ -18,6 +19,14 @@ _LARGE = 16 << 10  # bytes
 _BYTES, _TEXT, _TAG = 2, 3, 6  # major types
 _SET, _DATE = 258, 1004
 _PLACEHOLDER = 0x6D707267  # a tag that never leaves this module
+
+
+@dataclasses.dataclass(frozen=True)
+class _LongPair:
+    """The content of a nullable array. Its list has a longer head than it needs, which is how a node recognizes it."""
+
+    shape: list[int]
+    elements: Any
 
 
 def _head(major: int, argument: int) -> bytes:
@@ -33,11 +42,16 @@ def write(value: Any) -> list[bytes | memoryview]:
     marker = os.urandom(16)
     large: list[bytes | memoryview] = []
 
-    def write_date(encoder: Any, date: datetime.date) -> None:  # cbor2 5.4 does not know dates
-        encoder.encode(cbor2.CBORTag(_DATE, date.isoformat()))
+    def write_other(encoder: Any, part: _LongPair | datetime.date) -> None:
+        if isinstance(part, _LongPair):
+            encoder.write(b"\x98\x02")
+            encoder.encode(part.shape)
+            encoder.encode(part.elements)
+        else:  # cbor2 5.4 does not know dates
+            encoder.encode(cbor2.CBORTag(_DATE, part.isoformat()))
 
     try:
-        encoded = cbor2.dumps(_prepare(value, cbor2.CBORTag, marker, large), default=write_date)
+        encoded = cbor2.dumps(_prepare(value, cbor2.CBORTag, marker, large), default=write_other)
     except cbor2.CBOREncodeError as error:
         raise ValueError(str(error)) from error
     first, *rest = encoded.split(cbor2.dumps(marker))
@@ -68,6 +82,8 @@ def _prepare(value: Any, tagged: Any, marker: bytes, large: list[bytes | memoryv
     if value.tag is None:
         return tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), list(map(bool, value.data))])
     flat = tagged(value.tag, _prepare(value.data, tagged, marker, large))
+    if value.nullable:
+        return tagged(_arrays.MULTIDIMENSIONAL, _LongPair(list(value.shape), flat))
     return flat if len(value.shape) == 1 else tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), flat])
 
 

@@ -70,6 +70,9 @@ class Normalizer:
             data = bytes(value)
             self.size += len(data)
             return data
+        if isinstance(value, _arrays.Array):
+            self.size += len(value.data)
+            return value
         if isinstance(value, Reference) and self._refs is not None:
             self._refs[self._position()] = value
             return None
@@ -112,8 +115,7 @@ class Normalizer:
         if hasattr(value, "mask"):
             raise TypeError(f"cannot send {self._position()}: a masked array would lose its mask; use filled()")
         if value.ndim and (array := _arrays.from_numpy(value)):
-            self.size += len(array.data)
-            return array
+            return self._value(array)
         kind = value.dtype.kind
         if kind in "biuUSOT" or (kind == "f" and value.dtype.itemsize <= 8):
             return self._value(value.tolist())

@@ -552,6 +552,25 @@ class ArrayTest(unittest.TestCase):
                     got = convert(outer, received(outer(f={"k": [model(f=array)]}), "cbor")).f["k"][0].f
                     self.assertEqual((got.dtype, got.shape, got.tobytes()), (array.dtype, array.shape, array.tobytes()))
 
+    def test_listed_array_has_null_for_nan_in_json(self):
+        unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
+        array = numpy.float32([0.5, math.nan, -math.inf])
+        nullable = b"\xd8\x28\x98\x02"
+        for model in unbound, *self.models(lambda array: array.tolist()):
+            with self.subTest(model.__name__):
+                self.assertEqual(sent(model(f=array)), {"f": [0.5, None, None]})
+                message = _values.encode_answer("u", "answer", _values.snapshot(model(f=array), ""), attach=True)
+                self.assertIn(nullable, b"".join(message.pieces))
+
+    def test_nan_in_any_other_array_is_an_error_in_json(self):
+        class Constants(Arrays):
+            model_config = pydantic.ConfigDict(ser_json_inf_nan="constants")
+            f: Annotated[numpy.ndarray, in_json(lambda array: array.tolist())]
+
+        array = numpy.float32([math.nan])
+        for value in array, model_of(numpy.ndarray, Arrays)(f=array), Constants(f=array):
+            self.assertRaisesRegex(ValueError, "JSON cannot represent nan", sent, value)
+
     def test_elements_are_not_listed(self):
         classes = []
         record = in_json(lambda array: classes.append(type(array.tolist())) or array.tolist())
