@@ -1,6 +1,7 @@
 """pydantic finishes, builds and writes a model. mpreg only carries its bytes and arrays in binary."""
 
 import base64
+import contextlib
 import dataclasses
 import datetime
 import math
@@ -264,6 +265,26 @@ class ValidatorInputTest(unittest.TestCase):
         for _ in range(30):  # it would not finish if each level doubled the work
             tree = {"child": tree}
         self.assertRaises(ArgumentError, convert, Tree, tree)
+
+    def test_levels_of_a_deep_union_do_not_multiply_validations(self):
+        calls = []
+
+        class Tree(BaseModel):
+            data: bytes = b""
+            n: Annotated[int, Field(le=9), BeforeValidator(lambda n: calls.append(n) or n)] = 0
+            child: "Tree | dict[str, int] | str" = ""
+
+        depth = 20
+        for leaf, max_calls in ({"n": 1}, 1), ({"n": 99}, 3 * depth), ({"n": 99, "data": "/w=="}, 8 * depth):
+            with self.subTest(leaf):
+                calls.clear()
+                tree = leaf | {"child": ""}
+                for _ in range(depth):
+                    tree = {"child": tree}
+                with contextlib.suppress(ArgumentError):
+                    convert(Tree, tree)
+                self.assertLessEqual(len(calls), max_calls)
+
 
 @needs_pydantic_2
 class EncodedBytesTest(unittest.TestCase):
