@@ -24,7 +24,12 @@ try:
 except ImportError:
     pydantic = None
 
-needs_pydantic_2 = unittest.skipUnless(hasattr(pydantic, "AliasChoices"), "needs pydantic 2")
+PYDANTIC = tuple(map(int, pydantic.VERSION.split(".")[:2])) if pydantic else ()
+needs_pydantic_2 = unittest.skipUnless(PYDANTIC >= (2, 0), "needs pydantic 2")
+
+
+def needs_pydantic(minor, reason):
+    return unittest.skipUnless((2, minor) <= PYDANTIC, f"needs pydantic 2.{minor}: {reason}")
 
 
 @dataclasses.dataclass

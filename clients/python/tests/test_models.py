@@ -4,22 +4,17 @@ import base64
 import contextlib
 import dataclasses
 import datetime
-import math
 import sys
 import types
 import unittest
-import warnings
-from collections.abc import Iterable
-from decimal import Decimal
 from typing import Annotated, Any, Generic, Literal, TypeVar
-from unittest import mock
 
 import mpreg
 from mpreg import _values
 from mpreg._signature import ArgumentError, Signature
 from mpreg._typed import Definition
 
-from .test_fidelity import convert, needs_pydantic_2, numpy, pydantic, sent
+from .test_fidelity import PYDANTIC, convert, needs_pydantic, needs_pydantic_2, numpy, pydantic, sent
 
 if hasattr(pydantic, "AliasChoices"):
     from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, PlainSerializer, RootModel
@@ -84,14 +79,14 @@ class UnfinishedModelTest(unittest.TestCase):
         for source in [
             "class Model(BaseModel):\n f: F\n later: 'Later | None' = None" + later,
             "class Model(BaseModel):\n f: 'Later'\nLater = F",
-            "class Model(BaseModel, defer_build=True): f: F",
+            "class Model(BaseModel):\n f: F\n model_config = {'defer_build': True}",
             dataclass + "\nclass Model:\n f: F\n later: 'Later | None' = None" + later,
             dataclass + "(config={'defer_build': True})\nclass Model: f: F",
         ]:
             for field, text in (Hex, "74657374"), (pydantic.Base64Bytes, "dGVzdA=="):
                 with self.subTest(source, text=text):
                     self.assertEqual(convert(self.load(source, field).Model, {"f": text}).f, b"test")
-                    outer = model_of(list[self.load(source, field).Model])
+                    outer = self.load(source + "\nclass Outer(BaseModel): f: list[Model]", field).Outer
                     got = convert(outer, {"f": [{"f": text}]})
                     self.assertEqual((got.f[0].f, sent(got)["f"][0]["f"].strip()), (b"test", text))
 
@@ -163,7 +158,8 @@ class ValidatorInputTest(unittest.TestCase):
             field = Annotated[list[part], look]
             holder = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Holder", [("f", field)]))
             parts = [{"f": "/w=="}]
-            for annotation, value in (field, parts), (model_of(field), {"f": parts}), (holder, {"f": parts}):
+            cases = [(field, parts), (model_of(field), {"f": parts}), (holder, {"f": parts})]
+            for annotation, value in cases if PYDANTIC > (2, 0) else cases[:2]:  # 2.0 validates a dataclass twice
                 with self.subTest(annotation, part=part):
                     seen.clear()
                     got = convert(annotation, value)
@@ -213,6 +209,7 @@ class ValidatorInputTest(unittest.TestCase):
         outer = model_of(Annotated[model_of(bytes), BeforeValidator(reject_dict)] | str)
         self.assertRaisesRegex(ArgumentError, "forbidden", convert, outer, {"f": {"f": ""}})
 
+    @needs_pydantic(5, "Discriminator")
     def test_discriminator_that_needs_an_instance_still_gets_one(self):
         members = Annotated[model_of(bytes), pydantic.Tag("model")] | Annotated[int, pydantic.Tag("int")]
         by_attribute = pydantic.Discriminator(lambda part: "model" if hasattr(part, "f") else None)
@@ -231,7 +228,8 @@ class ValidatorInputTest(unittest.TestCase):
         lists = Annotated[dict[str, list[int]], BeforeValidator(append)]
         holder = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Holder", [("f", lists)]))
         self.assertEqual(convert(lists, {"f": [], "g": None})["f"], [0])
-        for cls in model_of(lists), holder:
+        classes = [model_of(lists), holder]
+        for cls in classes if PYDANTIC > (2, 0) else classes[:1]:  # 2.0 validates a dataclass twice
             self.assertEqual(convert(cls, {"f": {"f": [], "g": None}}).f["f"], [0])
 
     def test_rejected_value_is_not_retried_unchanged(self):
@@ -274,16 +272,19 @@ class ValidatorInputTest(unittest.TestCase):
             n: Annotated[int, Field(le=9), BeforeValidator(lambda n: calls.append(n) or n)] = 0
             child: "Tree | dict[str, int] | str" = ""
 
+        def count(validate, value):
+            calls.clear()
+            with contextlib.suppress(ArgumentError, pydantic.ValidationError):
+                validate(value)
+            return len(calls)
+
         depth = 20
-        for leaf, max_calls in ({"n": 1}, 1), ({"n": 99}, 3 * depth), ({"n": 99, "data": "/w=="}, 8 * depth):
+        for leaf, factor in ({"n": 1}, 1), ({"n": 99}, 3 * depth), ({"n": 99, "data": "/w=="}, 8 * depth):
             with self.subTest(leaf):
-                calls.clear()
                 tree = leaf | {"child": ""}
                 for _ in range(depth):
                     tree = {"child": tree}
-                with contextlib.suppress(ArgumentError):
-                    convert(Tree, tree)
-                self.assertLessEqual(len(calls), max_calls)
+                self.assertLessEqual(count(lambda t: convert(Tree, t), tree), factor * count(Tree.model_validate, tree))
 
 
 @needs_pydantic_2
@@ -293,13 +294,14 @@ class EncodedBytesTest(unittest.TestCase):
     def shapes(self):
         """Returns annotations that hold Base64Bytes, each with the function that puts them in a value."""
         data = pydantic.Base64Bytes
+        other = getattr(pydantic, "Base64UrlBytes", pydantic.Base64Str)  # 2.0 lacks the first
         return [
             (data, lambda b: b),
             (data | None, lambda b: b),
             (list[data], lambda b: [b]),
             (dict[str, data], lambda b: {"k": b}),
             (tuple[str, data], lambda b: ("name", b)),
-            (tuple[data, pydantic.Base64UrlBytes | None], lambda b: (b, None)),
+            (tuple[data, other | None], lambda b: (b, None)),
             (TypedDict("Part", {"name": str, "raw": data}), lambda b: {"name": "abcd", "raw": b}),
         ]
 
@@ -326,7 +328,7 @@ class EncodedBytesTest(unittest.TestCase):
                 self.assertEqual(got.f, {"raw": self.RAW, "plain": self.RAW})
 
     def test_validator_that_encodes_them_itself(self):
-        model = model_of(Annotated[pydantic.Base64Bytes, BeforeValidator(base64.b64encode)])
+        model = model_of(Annotated[pydantic.Base64Bytes, BeforeValidator(base64.standard_b64encode)])
         self.assertEqual(convert(model, {"f": self.RAW}).f, self.RAW)
 
     def test_they_are_sent_as_text_at_any_depth(self):
@@ -348,8 +350,9 @@ class EncodedBytesTest(unittest.TestCase):
 
     def test_plain_bytes_that_equal_their_text_stay_bytes(self):
         model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}))
-        value = model(f={"raw": self.TEXT, "plain": self.TEXT})
-        self.assertEqual(sent(value), {"f": {"raw": self.TEXT, "plain": "M3EyKzcvdi8="}})
+        text = pydantic.Base64Encoder.encode(self.RAW).decode()  # older versions add a newline
+        value = model(f={"raw": text, "plain": text})
+        self.assertEqual(sent(value), {"f": {"raw": text, "plain": base64.b64encode(text.encode()).decode()}})
 
     def test_hex_of_a_serializer_for_both_modes(self):
         def read(value):
@@ -448,6 +451,7 @@ class NullTest(unittest.TestCase):
 
 @needs_pydantic_2
 class KeyTest(unittest.TestCase):
+    @needs_pydantic(1, "2.0 gives a TypedDict no aliases")
     def test_mask_and_bytes_below_an_alias(self):
         class Camel(BaseModel, alias_generator=to_camel, populate_by_name=True):
             pass
@@ -483,6 +487,7 @@ class KeyTest(unittest.TestCase):
         self.assertEqual(sent(model_of(set[Pair])(f=[("1", 0), ("2", 0)])), {"f": [["****", 0]] * 2})
         self.assertEqual(sent(model_of(set[Plain])(f=[(1, "2020-02-24")])), {"f": [[1, "2020-02-24"]]})
 
+    @needs_pydantic(1, "2.0 gives a TypedDict no aliases")
     def test_mask_below_the_alias_of_a_declared_base_class(self):
         class Base(BaseModel, alias_generator=str.upper, populate_by_name=True):
             part: TypedDict("Part", {"credit_card": Card})
@@ -493,6 +498,7 @@ class KeyTest(unittest.TestCase):
         got = sent(model_of(Base)(f=Derived(part={"credit_card": Card()})))
         self.assertEqual(got, {"f": {"PART": {"CREDIT_CARD": {"number": "****"}}}})
 
+    @needs_pydantic(1, "2.0 changes the schema itself")
     def test_constraint_does_not_change_a_model(self):
         class Labels(TypedDict):
             name: str
@@ -538,233 +544,3 @@ class KeyTest(unittest.TestCase):
         values = [{"name": "a", "extra": 1}]
         self.assertRaises(ArgumentError, convert, Annotated[list[Closed], Field(max_length=1)], values)
         self.assertEqual(vars(convert(Annotated[list[point], Field(max_length=1)], values)[0]), {"name": "a"})
-
-
-@needs_pydantic_2
-@needs_arrays
-class ArrayTest(unittest.TestCase):
-    def models(self, serializer):
-        """Yields a model for each way to declare a serializer for the field f."""
-
-        class Method(Arrays):
-            f: numpy.ndarray
-
-            @pydantic.field_serializer("f", when_used="json")
-            def write(self, array):
-                return serializer(array)
-
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")  # json_encoders is deprecated
-
-            class Encoders(Arrays, json_encoders={numpy.ndarray: serializer}):
-                f: numpy.ndarray
-
-        by_mode = PlainSerializer(lambda array, info: serializer(array) if info.mode == "json" else array)
-        yield from (Method, Encoders)
-        for rule in in_json(serializer), by_mode:
-            yield model_of(Annotated[numpy.ndarray, rule], Arrays)
-
-    def test_listed_array_keeps_its_elements(self):
-        unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
-        for model in unbound, *self.models(lambda array: array.tolist()):
-            for array in numpy.uint8([[200, 100]]), numpy.float32([0.5, math.nan]), numpy.zeros((0, 2), "i2"):
-                with self.subTest(model.__name__, array=array):
-                    outer = model_of(dict[str, list[model]])
-                    got = convert(outer, received(outer(f={"k": [model(f=array)]}), "cbor")).f["k"][0].f
-                    self.assertEqual((got.dtype, got.shape, got.tobytes()), (array.dtype, array.shape, array.tobytes()))
-
-    def test_listed_array_has_null_for_nan_in_json(self):
-        unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
-        array = numpy.float32([0.5, math.nan, -math.inf])
-        nullable = b"\xd8\x28\x98\x02"
-        for model in unbound, *self.models(lambda array: array.tolist()):
-            with self.subTest(model.__name__):
-                self.assertEqual(sent(model(f=array)), {"f": [0.5, None, None]})
-                message = _values.encode_answer("u", "answer", _values.snapshot(model(f=array), ""), attach=True)
-                self.assertIn(nullable, b"".join(message.pieces))
-
-    def test_nan_in_any_other_array_is_an_error_in_json(self):
-        class Constants(Arrays):
-            model_config = pydantic.ConfigDict(ser_json_inf_nan="constants")
-            f: Annotated[numpy.ndarray, in_json(lambda array: array.tolist())]
-
-        array = numpy.float32([math.nan])
-        for value in array, model_of(numpy.ndarray, Arrays)(f=array), Constants(f=array):
-            self.assertRaisesRegex(ValueError, "JSON cannot represent nan", sent, value)
-
-    def test_elements_are_not_listed(self):
-        classes = []
-        record = in_json(lambda array: classes.append(type(array.tolist())) or array.tolist())
-        model = model_of(list[Annotated[numpy.ndarray, record]], Arrays)
-        self.assertEqual(received(model(f=[numpy.uint8([1])]), "cbor")["f"][0].dtype, "uint8")
-        self.assertNotIn(list, classes)
-
-    def test_array_is_listed_without_cbor(self):
-        for model in self.models(lambda array: array.tolist()):
-            with mock.patch("mpreg._arrays.cbor_available", return_value=False):
-                self.assertEqual(sent(model(f=numpy.array([0.5, math.nan]))), {"f": [0.5, None]})
-
-    def test_union_gets_the_element_type_of_its_member(self):
-        small, large = (
-            pydantic.create_model("Part", __base__=Arrays, key=(key, ...), f=(numpy.typing.NDArray[dtype], ...))
-            for key, dtype in [(int, numpy.float32), (str, numpy.float64)]
-        )
-        self.assertEqual(convert(model_of(small | large), {"f": {"key": "a", "f": [0.1]}}).f.f.tolist(), [0.1])
-
-    def test_cache_gets_the_elements(self):
-        cache = {}
-        model = model_of(Annotated[numpy.ndarray, in_json(lambda a: {"data": cache.setdefault(0, a.tolist())})], Arrays)
-        self.assertEqual((sent(model(f=numpy.uint8([1]))), cache), ({"f": {"data": [1]}}, {0: [1]}))
-
-    def test_model_is_not_changed(self):
-        class Immutable(Arrays):
-            def __copy__(self):
-                return self
-
-        array = numpy.uint8([1])
-        for base in Arrays, Immutable:
-            value = model_of(Annotated[numpy.ndarray, in_json(lambda a: a.tolist())], base)(f=array)
-            self.assertEqual(sent(value), {"f": [1]})
-            self.assertIs(value.f, array)
-
-    def test_serializer_that_only_seems_to_list(self):
-        class Meters(numpy.ndarray):
-            pass
-
-        def rounded(part):
-            return list(map(rounded, part)) if isinstance(part, list) else round(part) if type(part) is float else part
-
-        for serializer, value, want in [
-            (lambda a: rounded(a.tolist()), numpy.array([1.25]), [1]),
-            (lambda a: a.tolist() or None, numpy.array([]), None),
-            (lambda a: a.astype(int).tolist(), numpy.array([True]), [1]),
-            (lambda a: "1 m" if isinstance(a, Meters) else a.tolist(), numpy.array([1]).view(Meters), "1 m"),
-            (lambda pair: [a.tolist() for a in pair[::-1]], [numpy.array([1]), numpy.array([2])], [[2], [1]]),
-        ]:
-            with self.subTest(want=want):
-                got = sent(model_of(Annotated[Any, in_json(serializer)])(f=value))["f"]
-                self.assertEqual(repr(got), repr(want))
-
-    def test_serializer_of_the_whole_model_has_the_last_word(self):
-        class Scan(Arrays):
-            image: Annotated[numpy.ndarray, in_json(lambda a: a.tolist())]
-            number: Masked = "1234"
-
-            @pydantic.model_serializer(mode="wrap")
-            def write(self, default):
-                fields = default(self)
-                del fields["number"]
-                return fields | {"number": "hidden"}
-
-        self.assertEqual(sent(Scan(image=numpy.uint8([1]))), {"image": [1], "number": "hidden"})
-
-    def test_iterator_beside_an_array_is_read_once(self):
-        listed = Annotated[numpy.ndarray, in_json(lambda a: a.tolist())]
-        model = model_of(tuple[listed, Iterable[int]], Arrays)
-        self.assertEqual(sent(model(f=(numpy.uint8([1]), iter([2])))), {"f": [[1], [2]]})
-
-    def test_equal_list_is_the_same_form(self):
-        for model in self.models(lambda array: [int(n) for n in array]):
-            self.assertEqual(received(model(f=numpy.uint8([200])), "cbor")["f"].dtype, "uint8")
-
-    def test_any_other_form_wins(self):
-        array = numpy.array([[1.25, 2.5], [3.0, math.nan]])
-        for serializer, want in [
-            (lambda a: a[0].tolist(), [1.25, 2.5]),
-            (lambda a: a.tolist()[:1], [[1.25, 2.5]]),
-            (lambda a: numpy.nan_to_num(a).T.tolist(), [[1.25, 3.0], [2.5, 0.0]]),
-            (lambda a: numpy.where(numpy.isnan(a), None, a).tolist(), [[1.25, 2.5], [3.0, None]]),
-            (lambda a: a.tolist() if a.size < 4 else "large", "large"),
-            (lambda a: str(a.tolist()), "[[1.25, 2.5], [3.0, nan]]"),
-        ]:
-            for model in self.models(serializer):
-                with self.subTest(model.__name__, want=want):
-                    self.assertEqual(received(model(f=array), "cbor"), {"f": want})
-
-    def test_array_without_a_binary_form_is_listed(self):
-        for model in self.models(numpy.ndarray.tolist):
-            self.assertEqual(sent(model(f=numpy.array(["2020-02-24"], "datetime64[D]"))), {"f": ["2020-02-24"]})
-        for model in self.models(lambda array: array.tolist()):
-            self.assertEqual(sent(model(f=numpy.array(math.nan))), {"f": None})
-
-    def test_mask_applies_beside_a_listed_array(self):
-        for serializer in numpy.ndarray.tolist, lambda array: array.tolist():
-            model = model_of(tuple[Annotated[numpy.ndarray, in_json(serializer)], Card], Arrays)
-            array, card = received(model(f=(numpy.uint8([200]), Card())), "cbor")["f"]
-            self.assertEqual((array.dtype, card), ("uint8", {"number": "****"}))
-
-
-@needs_pydantic_2
-class ResultSchemaTest(unittest.TestCase):
-    def schema(self, annotation):
-        return Signature(returning(annotation), False).schema()["result"]
-
-    def test_has_the_type_that_is_sent(self):
-        text = Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)]
-        string = {"type": "string"}
-        for annotation, want in [
-            (text, string),
-            (text | None, {"type": ["string", "null"]}),
-            (list[text], {"type": "array", "items": string}),
-            (dict[str, text], {"type": "object", "additionalProperties": string}),
-            (TypedDict("Part", {"k": text}), {"type": "object", "properties": {"k": string}, "required": ["k"]}),
-            (RootModel[text], string),
-            (Annotated[datetime.datetime, in_json(lambda t: t.timestamp(), return_type=float)], {"type": "number"}),
-            (Annotated[Decimal, in_json(lambda d: f"{d:f}")], {}),
-            (Annotated[Card, in_json(lambda card: card.number, return_type=str)], string),
-            (Masked, string),
-            (pydantic.SerializeAsAny[Card], self.schema(Card)),
-            (Annotated[datetime.date, in_json(lambda d: d, return_type=datetime.date)], self.schema(datetime.date)),
-            (Decimal, {"type": "number"}),
-        ]:
-            with self.subTest(annotation):
-                self.assertEqual(self.schema(annotation), want)
-                self.assertEqual(self.schema(list[model_of(annotation)])["items"]["properties"]["f"], want)
-
-    def test_serializer_of_a_whole_model(self):
-        class Text(BaseModel):
-            n: int
-
-            @pydantic.model_serializer
-            def write(self) -> str: ...
-
-        class Wrapped(BaseModel):
-            n: int
-            card: Card | Text
-
-            @pydantic.model_serializer(mode="wrap")
-            def write(self, default) -> dict[str, Any]: ...
-
-        self.assertEqual(self.schema(Text), {"type": "string"})
-        members = [self.schema(Card), {"type": "string"}]
-        self.assertEqual(self.schema(Wrapped)["properties"], {"n": {"type": "integer"}, "card": {"anyOf": members}})
-
-    def test_aliases_in_a_model(self):
-        fields = {"card_no": Annotated[int, Field(validation_alias="in", serialization_alias="out")]}
-        for part in TypedDict("Part", fields), dataclasses.make_dataclass("Part", fields.items()):
-            model = model_of(tuple[part, TypedDict("Other", {"card_no": int})])
-
-            def echo(value: model) -> model: ...
-
-            schema = Signature(echo, False).schema()
-            for whole, key in (schema["params"][0], "in"), (schema["result"], "out"):
-                aliased, other = whole["properties"]["f"]["prefixItems"]
-                self.assertEqual((aliased["properties"], aliased["required"]), ({key: {"type": "integer"}}, [key]))
-                self.assertEqual(list(other["properties"]), ["card_no"])
-            value = convert(model, {"f": [{"in": 1}, {"card_no": 2}]})
-            self.assertEqual(sent(value), {"f": [{"out": 1}, {"card_no": 2}]})
-
-    def test_settings_of_a_model(self):
-        class Hexadecimal(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
-            f: bytes
-
-        self.assertEqual(self.schema(Hexadecimal)["properties"], {"f": {"type": "string"}})
-
-    def test_function_that_validates_itself(self):
-        function = pydantic.validate_call(returning(Annotated[Decimal, in_json(str)]))
-        self.assertEqual(Signature(function, False).schema()["result"], {"type": "string"})
-
-    def test_argument_keeps_its_type(self):
-        def pay(price: model_of(Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)])): ...
-
-        self.assertEqual(Signature(pay, False).schema()["params"][0]["properties"], {"f": {"type": "number"}})

@@ -12,6 +12,7 @@ from mpreg._signature import ArgumentError, Signature
 from mpreg._values import json_form
 
 from .test_annotations import convert, numpy, pydantic
+from .test_fidelity import PYDANTIC, needs_pydantic
 
 
 def sent(value):
@@ -86,7 +87,8 @@ class ConstraintTest(unittest.TestCase):
         self.assertEqual(Signature(delete, True).bind([True], {}), ([True], {}))
 
     def test_only_strict_converts_to_the_classes_of_pydantic(self):
-        self.assertEqual(convert(pydantic.SecretStr, "pw", strict=True), pydantic.SecretStr("pw"))
+        if PYDANTIC != (2, 0):  # whose SecretStr has no schema of its own
+            self.assertEqual(convert(pydantic.SecretStr, "pw", strict=True), pydantic.SecretStr("pw"))
         with self.assertNoLogs("mpreg"):
             self.assertEqual(convert(pydantic.SecretStr, "pw"), "pw")
             self.assertEqual(convert(list[pydantic.HttpUrl | None], ["http://a.example"]), ["http://a.example"])
@@ -115,7 +117,8 @@ class FormTest(unittest.TestCase):
 
         got = Normalizer("").normalize(Receipt())
         self.assertEqual(type(got.pop("array")).__name__, "Array")
-        self.assertEqual(got, {"number": "****", "data": b"\xff", "total": Decimal("1.50")})
+        total = "1.50" if PYDANTIC == (2, 0) else Decimal("1.50")  # that version declares a serializer for decimals
+        self.assertEqual(got, {"number": "****", "data": b"\xff", "total": total})
 
     def test_mask_applies_wherever_the_model_is(self):
         card = self.card()
@@ -173,6 +176,7 @@ class FormTest(unittest.TestCase):
         page = pydantic.create_model("Page", wallet=(wallet, narrowed()))()
         self.assertEqual(sent(page), {"wallet": {"card": {"number": "****"}}})
 
+    @needs_pydantic(9, "val_json_bytes")
     def test_strict_model_with_bytes_converts_a_masked_field(self):
         class Payment(pydantic.BaseModel, strict=True, val_json_bytes="base64"):
             scan: bytes
@@ -182,7 +186,7 @@ class FormTest(unittest.TestCase):
         self.assertEqual(got.card, (datetime.date(2020, 2, 24), "****"))
 
     def test_serializer_does_not_get_a_missing_result(self):
-        def find() -> Annotated[bytes, pydantic.PlainSerializer(bytes.hex)]: ...
+        def find() -> Annotated[bytes, pydantic.PlainSerializer(lambda data: data.hex())]: ...
 
         self.assertIsNone(Signature(find, False).write_result(None))
 
@@ -197,10 +201,11 @@ class FormTest(unittest.TestCase):
         def echo(data: pydantic.Base64Bytes) -> pydantic.Base64Bytes: ...
 
         model = pydantic.create_model("File", data=(pydantic.Base64Bytes, ...))
-        self.assertEqual(sent(Signature(echo, True).write_result(b"\xff")), "/w==")
+        text = pydantic.Base64Encoder.encode(b"\xff").decode()  # older versions add a newline
+        self.assertEqual(sent(Signature(echo, True).write_result(b"\xff")), text)
         self.assertEqual(convert(pydantic.Base64Bytes, "/w==", strict=True), b"\xff")
         self.assertEqual(convert(pydantic.Base64Bytes, b"abcd"), b"abcd")
-        self.assertEqual(sent(convert(model, {"data": "/w=="}, strict=True)), {"data": "/w=="})
+        self.assertEqual(sent(convert(model, {"data": "/w=="}, strict=True)), {"data": text})
 
     def test_dataclass_in_a_model_is_validated(self):
         for other in bytes, str:
@@ -210,6 +215,7 @@ class FormTest(unittest.TestCase):
             for n in 10, "x":
                 self.assertRaises(ArgumentError, convert, model, {"part": {"n": n, "other": ""}}, strict=True)
 
+    @needs_pydantic(1, "2.0 validates a dataclass twice")
     def test_validator_of_a_pydantic_dataclass_runs_once(self):
         @pydantic.dataclasses.dataclass
         class Price:
@@ -219,7 +225,7 @@ class FormTest(unittest.TestCase):
 
     def test_overridden_model_dump_keeps_its_changes(self):
         class User(self.card):
-            password: Annotated[str, pydantic.PlainSerializer(str.upper, when_used="json")] = "secret"
+            password: Annotated[str, pydantic.PlainSerializer(lambda s: s.upper(), when_used="json")] = "secret"
 
             def model_dump(self, **options):
                 return super().model_dump(**options) | {"password": "redacted"}
