@@ -16,10 +16,11 @@ import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from ._nested import SCALARS, SEQUENCES, leaves
+
 MULTIDIMENSIONAL = 40
 _MAX_DIMENSIONS = 64  # the node's limit
 _MAX_EMPTY_ROWS = 1 << 20
-_SCALARS = (int, float, str, bool, type(None))
 
 # The element type of each tag, in the notation that struct and numpy share.
 FORMATS = {
@@ -85,12 +86,10 @@ def is_binary(value: Any) -> bool:
     return bool(value.ndim > 0 and value.dtype.kind in "biuf" and value.dtype.itemsize <= 8)
 
 
-def find(value: Any) -> list[Any]:
-    """Returns the arrays in nested dicts, lists and tuples, and the iterators, which may hold more."""
-    if isinstance(value, dict | list | tuple):
-        parts = value.values() if isinstance(value, dict) else value
-        return [array for part in parts if type(part) not in _SCALARS for array in find(part)]
-    return [value] if hasattr(value, "__array_interface__") or hasattr(value, "__next__") else []
+def are_all_binary(value: Any) -> bool:
+    """Reports whether a value holds arrays, and only binary ones. An iterator rules that out, as it may hold others."""
+    arrays = [leaf for leaf in leaves(value) if hasattr(leaf, "__array_interface__") or hasattr(leaf, "__next__")]
+    return bool(arrays) and all(map(is_binary, arrays))
 
 
 def marker(array: Any) -> list[str]:
@@ -133,13 +132,13 @@ def stand_ins(value: Any) -> Iterator[Any]:
 
 def _map(value: Any, convert: Callable[[Any], Any]) -> Any:
     """Returns a copy of a value in which convert has replaced each binary array."""
-    if type(value) in _SCALARS or isinstance(value, Array):
+    if type(value) in SCALARS or isinstance(value, Array):
         return value
     if is_binary(value):
         return convert(value)
     if type(value) is dict:
         return {key: _map(part, convert) for key, part in value.items()}
-    if type(value) in (list, tuple):
+    if type(value) in SEQUENCES:
         return type(value)(_map(part, convert) for part in value)
     if hasattr(value, "__pydantic_validator__") or dataclasses.is_dataclass(value):
         return replaced(value, _map(vars(value), convert))

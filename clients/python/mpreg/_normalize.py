@@ -18,8 +18,8 @@ from collections.abc import AsyncIterable, Collection, Iterator, Mapping
 from typing import Any
 
 from . import _arrays, _models
+from ._nested import SCALARS, leaves
 
-_SCALARS = frozenset({type(None), bool, int, float, str})
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
 _INPUT_HINT = "; only one positional argument of call or stream can be an input stream"
 
@@ -56,7 +56,7 @@ class Normalizer:
 
     def _value(self, value: Any) -> Any:
         self.size += 1
-        if type(value) in _SCALARS:
+        if type(value) in SCALARS:
             return value
         if isinstance(value, enum.Enum):
             return self._value(value.value)
@@ -82,7 +82,7 @@ class Normalizer:
         return self._object(value)
 
     def _list(self, values: Collection[Any]) -> list[Any]:
-        if _SCALARS.issuperset(map(type, values)):
+        if SCALARS.issuperset(map(type, values)):
             self.size += len(values)
             return list(values)
         return [self._part(i, value) for i, value in enumerate(values)]
@@ -144,7 +144,7 @@ class Normalizer:
         if self._model is None and not _models.is_pydantic_value(value):
             raise unsupported
         if isinstance(value, Iterator) and _models.is_dumped_iterator(value):
-            if _models.holds_file(self._model):
+            if any(callable(getattr(leaf, "read", None)) for leaf in leaves(self._model)):
                 raise TypeError(f"cannot send {self._position()}: the model holds a file{_INPUT_HINT}")
             return self._list(list(value))
         try:

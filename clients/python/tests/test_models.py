@@ -348,6 +348,15 @@ class EncodedBytesTest(unittest.TestCase):
 
         self.assertEqual(convert(Model, received(Model(f={"k": self.TEXT}), "cbor")).f, {"k": self.RAW})
 
+    def test_beside_a_field_that_refers_to_its_model(self):
+        class Part(BaseModel):
+            data: pydantic.Base64Bytes
+            owner: Any = Field(None, exclude=True)
+
+        value = model_of(tuple[Part, Masked])(f=(Part(data=self.TEXT), ""))
+        value.f[0].owner = value
+        self.assertEqual(sent(value), value.model_dump(mode="json"))
+
     def test_plain_bytes_that_equal_their_text_stay_bytes(self):
         model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}))
         text = pydantic.Base64Encoder.encode(self.RAW).decode()  # older versions add a newline
