@@ -60,13 +60,13 @@ class Normalizer:
             return value
         if isinstance(value, enum.Enum):
             return self._value(value.value)
-        if isinstance(value, Mapping):
+        if isinstance(value, (dict, Mapping)):  # the first check is much faster, and a tuple is faster than a union
             return self._mapping(value)
-        if isinstance(value, list | tuple | range | deque):
+        if isinstance(value, (list, tuple, range, deque)):
             return self._list(value)
-        if isinstance(value, set | frozenset):
+        if isinstance(value, (set, frozenset)):
             return self._set(value)
-        if isinstance(value, bytes | bytearray | memoryview):
+        if isinstance(value, (bytes, bytearray, memoryview)):
             data = bytes(value)
             self.size += len(data)
             return data
@@ -101,7 +101,8 @@ class Normalizer:
                 raise TypeError(f"cannot send {self._position()}: it has a key of type {type(original).__name__}")
             if key in result:
                 raise ValueError(f"cannot send {self._position()}: two of its keys would both become {key!r}")
-            result[key] = self._part(key, value)
+            result[key] = value if type(value) in SCALARS else self._part(key, value)
+        self.size += len(result)
         return result
 
     def _set(self, values: Collection[Any]) -> Set:
