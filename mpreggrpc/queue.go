@@ -19,13 +19,19 @@ type queue struct {
 	changed sync.Cond
 	waiting *batch // nil if there are no messages
 	closed  bool
+	single  bool // see init
 
 	// Used only by the reader.
 	taken *batch
 	next  int // index in taken
 }
 
-func (q *queue) init() { q.changed.L = &q.mu }
+// init prepares q. single means that the reader pops only one message, and so never releases its batch. Such a queue
+// leaves the pool alone. Otherwise each call would drain a batch that a stream has grown, and the next would grow another.
+func (q *queue) init(single bool) {
+	q.changed.L = &q.mu
+	q.single = single
+}
 
 // push adds an encoded message, and reports false if the queue is closed. buffer is the pooled memory that holds the
 // message, which the queue takes over. If buffer is nil, the message is copied, because the client reuses its memory.
@@ -59,7 +65,7 @@ func (q *queue) awaitRoom() bool {
 		q.changed.Wait()
 	}
 	if q.waiting == nil && !q.closed {
-		q.waiting = newBatch()
+		q.waiting = q.newBatch()
 		q.changed.Signal()
 	}
 	return !q.closed
@@ -112,7 +118,10 @@ type batch struct {
 
 var batches = sync.Pool{New: func() any { return new(batch) }}
 
-func newBatch() *batch {
+func (q *queue) newBatch() *batch {
+	if q.single {
+		return new(batch)
+	}
 	b, _ := batches.Get().(*batch)
 	return b
 }
