@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 )
@@ -44,5 +45,27 @@ func TestCredit(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestWaitBlocksOnceTheCreditIsSpent(t *testing.T) {
+	for name, credit := range map[string]*Credit{
+		"items": NewCredit(Amount{Items: 2}),
+		"bytes": NewCredit(Amount{Bytes: 100}),
+		"fixed": NewFixedCredit(Amount{Bytes: 100}),
+	} {
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel() // so that Wait reports false where it would block
+		for round := range 2 {
+			for item := range 2 {
+				if !credit.Wait(canceled) || !credit.Spend(canceled, 50) {
+					t.Fatalf("%s, round %d: got no credit for item %d, want credit for two", name, round, item)
+				}
+			}
+			if credit.Wait(canceled) {
+				t.Fatalf("%s, round %d: got credit for a third item, want none", name, round)
+			}
+			credit.Add(Amount{Items: 2, Bytes: 100})
+		}
 	}
 }
