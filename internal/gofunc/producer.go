@@ -48,8 +48,9 @@ type Producer struct {
 	last    chunk.Item    // returned by Next
 	stopped chan struct{} // closed by Stop
 
-	yielding semaphore // serializes yield, which an iterator may call from several goroutines
-	buf      []byte    // guarded by yielding
+	yielding semaphore        // serializes yield, which an iterator may call from several goroutines
+	buf      []byte           // guarded by yielding
+	encoder  outgoing.Encoder // guarded by yielding
 
 	err atomic.Pointer[rpcerr.Error] // why the iterator failed
 }
@@ -209,7 +210,7 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 	}
 	returned := false
 	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
-	buf, v, err := outgoing.Append(p.buf[:0], c, item, outgoing.Final)
+	buf, v, err := p.encoder.Append(p.buf[:0], c, item, outgoing.Final)
 	returned = true
 	p.keep(buf)
 	if _, encoded := item.(codec.Value); encoded && !p.reuse { // the iterator may reuse its bytes

@@ -1,6 +1,7 @@
 package outgoing_test
 
 import (
+	"math"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
@@ -20,6 +21,51 @@ func TestEncodeArgumentWithCustomMarshaler(t *testing.T) {
 		}
 		if v, err := outgoing.Encode(codec.JSON{}, arg, outgoing.Final); err == nil {
 			t.Errorf("%T in JSON: %v", arg, v)
+		}
+	}
+}
+
+// taggedJSON is a custom codec.
+type taggedJSON struct{ codec.JSON }
+
+func (taggedJSON) Name() string { return "tagged" }
+
+// An Encoder remembers a type, and must still check each value of it, and notice the next type.
+func TestEncoderChecksEachValueOfASeries(t *testing.T) {
+	type reading struct {
+		Name  string
+		Level float64
+		Other any
+	}
+	type hidden struct{ n int }
+	const rejected = ""
+	series := []struct {
+		value                    any
+		inJSON, inCBOR, inCustom string // the codec in which it is sent
+	}{
+		{reading{Name: "a"}, "json", "cbor", "tagged"},
+		{reading{Name: "\xff"}, rejected, rejected, "tagged"},
+		{reading{Level: math.NaN()}, rejected, "cbor", rejected},
+		{reading{Other: hidden{1}}, rejected, rejected, "tagged"},
+		{nil, "json", "cbor", "tagged"},
+		{reading{Name: "b"}, "json", "cbor", "tagged"},
+		{fixedPoint(155), "json", "cbor", "tagged"},
+		{fixedPoint(150), "json", "json", "tagged"},
+		{"text", "json", "cbor", "tagged"},
+		{hidden{1}, rejected, rejected, "tagged"},
+	}
+	for column, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, taggedJSON{}} {
+		var encoder outgoing.Encoder
+		for i, item := range series {
+			want := []string{item.inJSON, item.inCBOR, item.inCustom}[column]
+			_, v, err := encoder.Append(nil, c, item.value, outgoing.Final)
+			got := v.Codec().Name()
+			if err != nil {
+				got = rejected
+			}
+			if got != want {
+				t.Errorf("%s, value %d: got codec %q and error %v, want codec %q", c.Name(), i, got, err, want)
+			}
 		}
 	}
 }

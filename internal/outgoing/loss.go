@@ -15,11 +15,13 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+// mayBeLost are the traits of the types that need checkLoss.
+const mayBeLost = traits.Fieldless | traits.Interface
+
 // checkLoss returns an error if x, encoded as v, contains a struct that holds data but has no
 // encodable field, and so would arrive empty.
 func checkLoss(v codec.Value, x part) error {
-	const mayBeLost = traits.Fieldless | traits.Interface
-	if !x.traits.All.Has(mayBeLost) || !mayHaveEmptyObject(v) {
+	if !mayHaveEmptyObject(v) {
 		return nil
 	}
 	inCBOR := wire.IsCBORBased(v.Codec())
