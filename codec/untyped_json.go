@@ -133,11 +133,16 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 	case 'n':
 		return nil, jsontext.SkipWord(p.data, i, "null")
 	}
+	return p.number(i)
+}
+
+// number is like value, for a number.
+func (p *jsonParser) number(i int) (any, int) {
 	end := jsontext.SkipNumber(p.data, i)
 	if end < 0 {
 		return nil, -1
 	}
-	if p.verbatim {
+	if p.verbatim && !p.exact {
 		return json.Number(p.data[i:end]), end
 	}
 	x, err := parseNumber(p.data[i:end])
@@ -147,6 +152,9 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 	if err != nil {
 		p.err = err
 		return nil, -1
+	}
+	if p.verbatim {
+		return json.Number(p.data[i:end]), end
 	}
 	return x, end
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // Promote converts the JSON value v to CBOR, and updates spans, the ordered positions of values within it.
@@ -73,18 +74,18 @@ func (p *promoter) value(i, left int) int {
 
 // append converts a whole JSON value, and reports whether it could.
 func (p *promoter) append(text []byte) bool {
-	original := codec.Raw(codec.JSON{}, text)
-	v, err := Verbatim(codec.CBOR{}, original)
+	v, ok := promoteWhole(codec.Raw(codec.JSON{}, text))
 	p.out = append(p.out, v.Bytes()...)
-	return err == nil && !NeedsJSON(original)
+	return ok
 }
 
-// NeedsJSON reports whether v is JSON that must not be promoted, because it has a number that a float64 would round. The
-// verbatim form could hold that number, but workers get it as a float.
-func NeedsJSON(v codec.Value) bool {
-	if _, isJSON := v.Codec().(codec.JSON); !isJSON {
-		return false
-	}
-	_, err := v.In(codec.CBOR{})
-	return err != nil
+// PromoteList returns a CBOR list of values, of which it converts those in JSON as [Promote] does. It reports false if
+// CBOR cannot hold one of them.
+func PromoteList(values []codec.Value) (codec.Value, bool) { return promoteWhole(values) }
+
+// promoteWhole returns the verbatim form of x in CBOR. It reports false if x has JSON with a number that a float64 would
+// round. The verbatim form could hold that number, but workers get it as a float.
+func promoteWhole(x any) (codec.Value, bool) {
+	v, err := codec.Encode(codec.CBOR{}, cborext.Verbatim{Value: x, FitFloats: true})
+	return v, err == nil
 }

@@ -53,3 +53,24 @@ func TestPromoteKeepsDigits(t *testing.T) {
 		t.Errorf("got %s, want a number that a float64 would round to stay in JSON", got)
 	}
 }
+
+func TestPromoteListRejectsRoundedNumbers(t *testing.T) {
+	inCBOR, err := codec.Encode(codec.CBOR{}, 7)
+	testkit.Must(t, err)
+	for text, want := range map[string]bool{
+		`{"b":12.50,"a":[0.1]}`:            true,
+		`"1.123456789012345678"`:           true,
+		`123456789012345678901234567890`:   true,
+		`{"a":[1.123456789012345678]}`:     false,
+		`{"a":1.123456789012345678,"a":1}`: false,
+		`1e999`:                            false,
+	} {
+		got, ok := wire.PromoteList([]codec.Value{inCBOR, codec.Raw(codec.JSON{}, []byte(text))})
+		if ok != want {
+			t.Errorf("%s: got ok = %t, want %t", text, ok, want)
+		}
+		if list := "[7," + text + "]"; ok && got.String() != list {
+			t.Errorf("got %s, want %s", got, list)
+		}
+	}
+}
