@@ -57,5 +57,5 @@ func (n Norm) Including(f *Function) Norm {
 
 // Outpaces reports whether f is several times as fast as its peers.
 func (f *Function) Outpaces(n Norm) bool {
-	return f.BaselineLatency() > 0 && slowFactor*f.BaselineLatency() < n.duration
+	return f.BaselineLatency() > 0 && SlowFactor*f.BaselineLatency() < n.duration
 }
