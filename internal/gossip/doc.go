@@ -167,7 +167,7 @@
 //     departure, the address is dialed as often as a dead node's, to find its successor.
 //   - A view holds at most 16,384 records, each with at most 64 reports, and deltas of
 //     twice the size of its snapshot or 8 KiB. Reports about up to 256 unknown IDs are kept
-//     for 30 s.
+//     for 30 s. In a full view, a new live node replaces the oldest tombstone.
 //
 // # References
 //

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -32,6 +33,80 @@ func TestMaxMembers(t *testing.T) {
 	l.deliver("peer", &wire.Gossip{Records: []wire.Record{recordOf("peer", 5)}})
 	if v := l.member("peer").Version; v != 5 {
 		t.Errorf("version %d", v)
+	}
+}
+
+// departuresOf returns the message that the nodes have left.
+func departuresOf(nodes ...string) *wire.Gossip {
+	g := new(wire.Gossip)
+	for _, id := range nodes {
+		h := recordOf(id, 2)
+		h.Stamp.State = wire.Left
+		g.Records = append(g.Records, h)
+	}
+	return g
+}
+
+// arrivalsOf returns the message that the nodes are alive.
+func arrivalsOf(nodes ...string) *wire.Gossip {
+	g := new(wire.Gossip)
+	for _, id := range nodes {
+		g.Records = append(g.Records, recordOf(id, 1))
+	}
+	return g
+}
+
+func TestRolloutLeavesAllNodesVisible(t *testing.T) {
+	testkit.Large(t)
+	const nodes, batch = 10_000, 500
+	all := ids(2 * nodes)
+	l := newFixture("self")
+	l.addPeers("peer")
+	l.deliver("peer", arrivalsOf(all[:nodes]...))
+	for i := 0; i < nodes; i += batch {
+		l.deliver("peer", arrivalsOf(all[nodes+i:][:batch]...))
+		l.deliver("peer", departuresOf(all[i:][:batch]...))
+		l.advance(10 * millisecond)
+	}
+	if s := l.m.Stats(); s.Live != nodes+2 || s.Members != 16_384 || len(l.out.Warnings) > 0 {
+		t.Errorf("got %+v and %d warnings, want Live %d, Members 16384 and no warning", s, len(l.out.Warnings), nodes+2)
+	}
+}
+
+func TestLiveNodeReplacesOldestTombstone(t *testing.T) {
+	l := newFixture("self")
+	l.m.SetMaxMembers(5)
+	l.addPeers("peer", "draining")
+	for _, id := range []string{"draining", "older", "newer"} {
+		l.deliver("peer", departuresOf(id))
+		l.advance(millisecond)
+	}
+	for _, step := range []struct {
+		name    string
+		message *wire.Gossip
+		want    []string
+	}{
+		{"a departure replaces nothing", departuresOf("x"), []string{"draining", "newer", "older", "peer", "self"}},
+		{"the oldest goes first", arrivalsOf("a"), []string{"a", "draining", "newer", "peer", "self"}},
+		{"the others still reject old gossip", arrivalsOf("newer"), []string{"a", "draining", "newer", "peer", "self"}},
+		{"a linked node stays", arrivalsOf("b", "c"), []string{"a", "b", "draining", "peer", "self"}},
+	} {
+		l.deliver("peer", step.message)
+		if got := l.m.Members(); !slices.Equal(got, step.want) {
+			t.Errorf("%s: got members %q, want %q", step.name, got, step.want)
+		}
+	}
+}
+
+func TestRepairFillsViewOfTombstones(t *testing.T) {
+	l := newFixture("self")
+	l.m.SetMaxMembers(5)
+	l.addPeers("peer")
+	l.deliver("peer", departuresOf(ids(3)...))
+	entry := wire.DigestEntry{Key: 1, Stamp: recordOf("", 1).Stamp, MetadataVersion: 1}
+	l.deliver("peer", &wire.Gossip{Digest: &wire.Digest{Buckets: 1<<64 - 1, Entries: []wire.DigestEntry{entry}}})
+	if got := l.sentTo("peer").Wanted; len(got) != 1 {
+		t.Errorf("requested the records %v, want the one of the unknown node", got)
 	}
 }
 

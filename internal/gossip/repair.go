@@ -104,7 +104,7 @@ func (m *Machine) handleDigest(d *wire.Digest, l *link) {
 	}
 	l.compared = true
 	listed := make(map[uint64]bool, len(d.Entries))
-	capacity := m.maxMembers - len(m.view.sorted)
+	capacity := m.maxMembers - m.view.live
 	for _, e := range d.Entries {
 		if listed[e.Key] || d.Buckets&(1<<bucketOf(e.Key)) == 0 {
 			continue

@@ -38,12 +38,36 @@ func (m *Machine) sweep() {
 	}
 }
 
-// expire removes expired tombstones and early reports. A node that is still linked is draining. Without its record,
-// it would look like a new node whose metadata is on its way.
+// mayForget reports whether r is of a node that has been gone for longer than age. A node that is still linked is
+// draining. Without its record, it would look like a new node whose metadata is on its way.
+func (m *Machine) mayForget(r *record, age time.Duration) bool {
+	return !r.live() && r != m.self && m.now-r.since > age && m.links.get(r.id) == nil
+}
+
+// forgetOldest removes the tombstone that gossip in flight is least likely to contradict, if there is one. It keeps
+// those of this instant, because the caller has yet to read their events, which need the record.
+func (m *Machine) forgetOldest() {
+	if m.view.live == len(m.view.sorted) {
+		return
+	}
+	var oldest *record
+	var age time.Duration
+	for _, r := range m.view.sorted {
+		if m.mayForget(r, age) {
+			oldest = r
+			age = m.now - r.since
+		}
+	}
+	if oldest != nil {
+		m.forget(oldest)
+	}
+}
+
+// expire removes expired tombstones and early reports.
 func (m *Machine) expire() {
 	var gone []*record
 	for _, r := range m.view.sorted {
-		if !r.live() && r != m.self && m.now-r.since > m.tombstoneTTL && m.links.get(r.id) == nil {
+		if m.mayForget(r, m.tombstoneTTL) {
 			gone = append(gone, r)
 		}
 	}
