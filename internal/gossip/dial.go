@@ -104,6 +104,8 @@ type seed struct {
 	tried   bool   // a dial has ended
 	added   time.Duration
 	dialing dialState
+
+	deferred bool // its first dial waits for those of other seeds; see deferSeeds
 }
 
 // SetSeeds replaces the URLs used to discover other nodes.
@@ -112,6 +114,7 @@ func (m *Machine) SetSeeds(now time.Duration, urls []string) {
 	m.seedDialAt = m.now
 	before := m.seeds
 	m.seeds = nil
+	var added []*seed
 	for _, u := range urls {
 		same := func(s *seed) bool { return s.url == u }
 		if slices.ContainsFunc(m.seeds, same) {
@@ -120,9 +123,12 @@ func (m *Machine) SetSeeds(now time.Duration, urls []string) {
 		if i := slices.IndexFunc(before, same); i >= 0 {
 			m.seeds = append(m.seeds, before[i])
 		} else {
-			m.seeds = append(m.seeds, &seed{url: u, added: m.now})
+			s := &seed{url: u, added: m.now}
+			m.seeds = append(m.seeds, s)
+			added = append(added, s)
 		}
 	}
+	m.deferSeeds(added)
 }
 
 func (m *Machine) seedDialDone(url string, res DialResult) {
@@ -166,7 +172,7 @@ func (m *Machine) unexplored(s *seed) bool {
 // dialed, leads to a known node, or is only dialed at random.
 func (m *Machine) NextDial(url string) (at time.Duration, planned bool) {
 	i := slices.IndexFunc(m.seeds, func(s *seed) bool { return s.url == url })
-	if i < 0 || !m.eager() || m.leaving() || m.seeds[i].dialing.inFlight || !m.unexplored(m.seeds[i]) {
+	if i < 0 || !m.dialsEagerly(m.seeds[i]) {
 		return 0, false
 	}
 	return m.seeds[i].dialing.notBefore, true
@@ -179,24 +185,27 @@ func (m *Machine) eager() bool { return len(m.links.sorted) == 0 || m.view.live 
 // dialSeeds dials the seeds that are due and schedules the next round.
 func (m *Machine) dialSeeds() {
 	m.seedDialAt = never
-	if !m.eager() || m.leaving() {
+	if m.leaving() {
 		return
 	}
 	for _, s := range m.seeds {
-		if m.unexplored(s) {
+		if m.dialsEagerly(s) {
 			m.dialSeed(s)
 		}
 	}
+	m.dialDeferredSeeds()
 	m.scheduleSeedDial()
+}
+
+// dialsEagerly reports whether s is to be dialed as soon as its backoff allows.
+func (m *Machine) dialsEagerly(s *seed) bool {
+	return m.eager() && !m.leaving() && !s.deferred && !s.dialing.inFlight && m.unexplored(s)
 }
 
 // scheduleSeedDial schedules dialSeeds for when the first backoff expires.
 func (m *Machine) scheduleSeedDial() {
-	if !m.eager() || m.leaving() {
-		return
-	}
 	for _, s := range m.seeds {
-		if !s.dialing.inFlight && m.unexplored(s) {
+		if m.dialsEagerly(s) {
 			m.seedDialAt = min(m.seedDialAt, max(s.dialing.notBefore, m.now))
 		}
 	}
@@ -207,6 +216,7 @@ func (m *Machine) dialSeed(s *seed) {
 		return
 	}
 	s.dialing.inFlight = true
+	s.deferred = false
 	m.out.Dials = append(m.out.Dials, Dial{Seed: s.url, URLs: []string{s.url}})
 }
 
@@ -216,6 +226,7 @@ func (m *Machine) discover() {
 		return
 	}
 	m.dialSeeds() // a smaller cluster or a lost link may have made this node eager
+	m.dialOneDeferredSeed()
 	m.redialKnownSeed()
 	m.dialSuccessor()
 	m.dialLostNode()

@@ -25,7 +25,8 @@ type Machine struct {
 	self       *record
 	links      links
 	seeds      []*seed
-	knownSeeds pacer // of their redials
+	sampledAt  time.Duration // when seeds were last deferred
+	knownSeeds pacer         // of their redials
 	lost       lostNodes
 	load       uint64
 

@@ -1,0 +1,113 @@
+package gossip_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/gossip"
+	"github.com/mpreg/mpreg/internal/wire"
+)
+
+func urlsOf(prefix string, nodes []string) (urls []string) {
+	for _, id := range nodes {
+		urls = append(urls, urlOf(prefix+id))
+	}
+	return urls
+}
+
+// withSeeds returns a machine that has made its first dials.
+func withSeeds(urls ...string) *fixture {
+	l := newFixture("self")
+	l.m.SetSeeds(l.now, urls)
+	l.advance(time.Microsecond)
+	return l
+}
+
+// dialedSeeds returns the distinct seeds of the dials that are recorded.
+func (l *fixture) dialedSeeds() (urls []string) {
+	for _, d := range l.out.Dials {
+		if d.Seed != "" && !slices.Contains(urls, d.Seed) {
+			urls = append(urls, d.Seed)
+		}
+	}
+	return urls
+}
+
+// joinThrough ends the first dials with a link to the first of nodes, which lists the others.
+func (l *fixture) joinThrough(nodes []string) {
+	l.link(nodes[0])
+	for _, d := range l.out.Dials {
+		l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.Linked, Node: nodes[0]})
+	}
+	l.advance(20 * millisecond)
+	g := arrivalsOf(nodes...)
+	g.Digest = new(wire.Digest)
+	l.deliver(nodes[0], g)
+	l.advance(10 * millisecond)
+}
+
+func TestOnlyManySeedsAreSampled(t *testing.T) {
+	for seeds, want := range map[int]int{3: 3, 16: 16, 17: 8, 200: 8} {
+		if got := len(withSeeds(urlsOf("", ids(seeds))...).dialedSeeds()); got != want {
+			t.Errorf("%d seeds: %d were dialed at once, want %d", seeds, got, want)
+		}
+	}
+}
+
+func TestSeedsOfKnownMembersAreNotDialed(t *testing.T) {
+	l := withSeeds(urlsOf("", ids(200))...)
+	l.joinThrough(ids(200))
+	l.advance(2 * second)
+	if got := len(l.dialedSeeds()); got != 8 {
+		t.Errorf("%d seeds were dialed, want 8", got)
+	}
+}
+
+func TestAllSeedsAreDialedIfSampleFails(t *testing.T) {
+	for name, fail := range map[string]func(*fixture){
+		"refused": func(l *fixture) {
+			for _, d := range l.out.Dials {
+				l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.Refused})
+			}
+			l.advance(5 * millisecond)
+		},
+		"unanswered":    func(l *fixture) { l.advance(250 * millisecond) },
+		"small cluster": func(l *fixture) { l.joinThrough([]string{"x", "y"}) },
+		"silent peer": func(l *fixture) {
+			l.link("x")
+			l.advance(second + 5*millisecond)
+		},
+	} {
+		l := withSeeds(urlsOf("", ids(200))...)
+		fail(l)
+		if got := len(l.dialedSeeds()); got != 200 {
+			t.Errorf("%s: %d seeds were dialed, want 200", name, got)
+		}
+	}
+}
+
+func TestSeedOfAnotherGroupIsDialedAfterJoining(t *testing.T) {
+	others := urlsOf("other-", ids(16))
+	l := withSeeds(slices.Concat(urlsOf("", ids(200)), others)...)
+	l.joinThrough(ids(200))
+	for _, url := range others {
+		if !slices.Contains(l.dialedSeeds(), url) {
+			t.Errorf("%s was not dialed", url)
+		}
+	}
+}
+
+// In Kubernetes, the seeds are IP addresses and the nodes advertise names.
+func TestUnrecognizedSeedsAreDialedInTurn(t *testing.T) {
+	l := withSeeds(urlsOf("ip-", ids(200))...)
+	l.joinThrough(ids(200))
+	l.advance(3 * second)
+	if got := len(l.dialedSeeds()); got > 16 {
+		t.Errorf("%d seeds were dialed while joining, want at most 16", got)
+	}
+	l.advance(200 * second)
+	if got := len(l.dialedSeeds()); got != 200 {
+		t.Errorf("%d seeds were dialed in the end, want 200", got)
+	}
+}
