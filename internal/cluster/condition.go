@@ -130,22 +130,9 @@ func (ct *conditionTracker) memberGone(died bool) { ct.lastPeerDied = died }
 // countMembers runs after membership events. It counts addresses rather than IDs, so that a restarted node makes up for
 // its crashed predecessor. memberTable.mu must be held.
 func (ct *conditionTracker) countMembers() {
-	aliveAt := map[string]bool{ct.node.URL(): true}
-	for _, m := range ct.table.members {
-		if !m.known || m.state == gossip.Left {
-			continue
-		}
-		address := m.ID
-		if len(m.urls) > 0 {
-			address = m.urls[0]
-		}
-		aliveAt[address] = aliveAt[address] || m.state == gossip.Alive
-	}
-	ct.alive = 0
-	for _, alive := range aliveAt {
-		ct.alive += toInt(alive)
-	}
-	ct.failed = len(aliveAt) - ct.alive
+	census := &ct.table.census
+	ct.alive = census.aliveAt.distinctWith(ct.node.URL())
+	ct.failed = census.listedAt.distinctWith(ct.node.URL()) - ct.alive
 
 	// Gossip forgets dead members, but a partition may last longer. The cluster stays incomplete until it regains its
 	// size.

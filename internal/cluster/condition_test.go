@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"strconv"
 	"testing"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
+	"github.com/mpreg/mpreg/internal/wire"
 )
 
 func TestConditionFollowsMembers(t *testing.T) {
@@ -25,11 +27,44 @@ func TestConditionFollowsMembers(t *testing.T) {
 		{"namesake", func() { b.name = c.node.Name() }, Condition{Alive: 3, HasNamesake: true}},
 	} {
 		step.do()
+		c.table.census.update(a)
+		c.table.census.update(b)
 		c.condition.countMembers()
 		c.condition.publish(false)
 		if got := c.Condition(); got != step.want {
 			t.Errorf("%s: Condition() = %+v, want %+v", step.name, got, step.want)
 		}
+	}
+}
+
+func TestCatalogDoesNotScanMembers(t *testing.T) {
+	p := newSyntheticPeers(t)
+	for i := range referralPoolSize {
+		p.join(strconv.Itoa(i), emptyCatalog)
+	}
+	p.table.members["trap"] = nil // a scan panics
+	defer delete(p.table.members, "trap")
+	p.join("new", serviceCatalog(0))
+	p.change("new", &wire.Delta{Added: []wire.Offer{{Name: "f"}}})
+	if got, want := p.Condition().Alive, referralPoolSize+2; got != want || !p.Routes.Has("f") {
+		t.Errorf("got %d alive nodes, want %d and a route for f", got, want)
+	}
+}
+
+func TestRestartedNodeMakesUpForPredecessor(t *testing.T) {
+	c := newTestCluster(t)
+	crashed := addMember(c, "crashed", gossip.Dead)
+	restarted := addMember(c, "restarted", gossip.Alive)
+	restarted.urls = crashed.urls
+	c.table.census.update(restarted)
+	c.condition.countMembers()
+	if c.condition.alive != 2 || c.condition.failed != 0 {
+		t.Errorf("got %d alive and %d failed nodes, want 2 and 0", c.condition.alive, c.condition.failed)
+	}
+	c.forget(crashed)
+	c.forget(restarted)
+	if census := c.table.census; len(census.listedAt)+len(census.aliveAt)+len(census.named) > 0 {
+		t.Errorf("an empty table has the census %+v", census)
 	}
 }
 

@@ -18,6 +18,7 @@ func addMember(c *Cluster, id string, state gossip.State, resources ...string) *
 	m := c.table.ensureMember(id)
 	m.name, m.urls, m.known, m.state = id, []string{"ws://" + id + ".invalid"}, true, state
 	m.offers.catalog = &wire.Catalog{Resources: resources, Functions: []wire.Offer{{Name: "f", Locs: []string{"data"}}}}
+	c.table.census.update(m)
 	return m
 }
 

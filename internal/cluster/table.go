@@ -23,6 +23,8 @@ type memberTable struct {
 	mu sync.Mutex
 
 	members map[string]*Member // other nodes known from gossip or a link, by ID
+	census  census             // of members
+	linked  *Member            // the member that hasLinks last found, which spares most steps a scan; may be nil
 	machine *gossip.Machine    // nil before Start and after Close
 	epoch   time.Time          // time zero of the machine's clock
 	linkSeq uint64             // number of links ever added
@@ -44,8 +46,12 @@ func (t *memberTable) ensureMember(id string) *Member {
 // hasLinks reports whether this node has a usable link to another. Silent, retired and unconfirmed links do not count.
 // memberTable.mu must be held.
 func (t *memberTable) hasLinks() bool {
+	if t.linked != nil && t.linked.Link() != nil {
+		return true
+	}
 	for _, m := range t.members {
 		if m.Link() != nil {
+			t.linked = m
 			return true
 		}
 	}
@@ -81,12 +87,11 @@ func (t *memberTable) nameInUse(name, except string) bool {
 
 // memberHasName is like nameInUse, but ignores this node. memberTable.mu must be held.
 func (t *memberTable) memberHasName(name, except string) bool {
-	for id, m := range t.members {
-		if id != except && m.name == name && m.known && m.state == gossip.Alive {
-			return true
-		}
+	count := t.census.named[name]
+	if m := t.members[except]; m != nil && m.counted.alive && m.counted.name == name {
+		count--
 	}
-	return false
+	return count > 0
 }
 
 // meetsNewMember reports whether an unknown node has just connected. The gossip machine does not see that link yet, and
