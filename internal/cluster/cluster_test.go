@@ -45,7 +45,7 @@ func TestUnreadableDelta(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.catalogs.update(m, nil, []string{string(good), "\xff"})
+	c.catalogs.update(m, nil, nil, []string{string(good), "\xff"})
 	if c.Routes.Has("ghost") {
 		t.Errorf("ghost has a route, and the catalog has %v", m.offers.catalog.Functions)
 	}

@@ -15,7 +15,7 @@
 // Cluster runs the steps and the lifecycle of links. The rest belongs to its parts. A part uses only parts listed
 // before it, and none refers to the Cluster. The dialer reports its results through one callback.
 //
-//   - memberTable (table.go, directory.go) holds the members, the gossip machine and the lock.
+//   - memberTable (table.go, census.go, directory.go) holds the members, the gossip machine and the lock.
 //   - seeds (seeds.go) records the results of resolving and dialing seeds.
 //   - lineage (lineage.go) recognizes the nodes of this cluster.
 //   - dialer (dial.go) opens links.

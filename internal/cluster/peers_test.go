@@ -52,14 +52,17 @@ func peerRecord(id string, changes uint64) wire.Record {
 	}
 }
 
-func (p syntheticPeers) join(id string, catalog *wire.Catalog) {
+// arrival returns the message that announces a node with its catalog.
+func (p syntheticPeers) arrival(id string, catalog *wire.Catalog) *wire.Gossip {
 	snapshot, err := wire.AppendCatalog(nil, catalog)
 	testkit.Must(p.t, err)
-	p.receive(&wire.Gossip{
+	return &wire.Gossip{
 		Records:  []wire.Record{peerRecord(id, 0)},
 		Metadata: []wire.Metadata{{ID: id, Version: peerIncarnation, Parts: []string{string(snapshot)}}},
-	})
+	}
 }
+
+func (p syntheticPeers) join(id string, catalog *wire.Catalog) { p.receive(p.arrival(id, catalog)) }
 
 func (p syntheticPeers) change(id string, d *wire.Delta) {
 	delta, err := wire.AppendDelta(nil, d)

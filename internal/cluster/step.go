@@ -37,6 +37,12 @@ func (c *Cluster) stepLocked(event func(m *gossip.Machine, now time.Duration)) (
 	for _, e := range out.Events {
 		c.handleEvent(e, &fx)
 	}
+	for _, id := range out.Merged {
+		if m := c.table.members[id]; m != nil {
+			info, _ := c.table.machine.Member(id)
+			c.catalogs.shareMerged(m, info)
+		}
+	}
 	if len(out.Events) > 0 {
 		c.Readiness.catalogsChanged()
 		c.referrals.update()

@@ -11,8 +11,8 @@
 //
 //   - A link is an open connection between two nodes, regardless of which one dialed.
 //   - A view is a node's knowledge of the cluster: one record per node.
-//   - A node's metadata is its encoded function catalog, opaque to this package. The wire
-//     protocol calls it the body.
+//   - A node's metadata is its encoded function catalog. The wire protocol calls it the
+//     body. This package looks into it only to share the functions of replicas; see shared.go.
 //   - A node's monitors maintain a link to it and report it when it is unreachable. The
 //     reported node is the report's subject.
 //   - An incarnation identifies one run of a process. A node that restarts with the same
@@ -75,7 +75,8 @@
 //
 // A request names the version that the node has, and the response holds only the deltas
 // since, unless the snapshot is smaller. Each node merges deltas into its snapshot by
-// itself, with Config.Merge, so no number of changes makes it pull that again.
+// itself, with Config.Merge, so no number of changes makes it pull that again. For a
+// replica of another node, the response has a digest in place of the functions.
 //
 // Repair (anti-entropy) recovers what push missed. Each tick carries a hash of the
 // sender's live records. If the receiver's hash differs and no update in the last 0.5 s

@@ -21,6 +21,7 @@ type Stats struct {
 	Tombstones int
 	Links      int
 	Early      int // reports about nodes that the machine does not know yet
+	Lists      int // shared lists of functions, held or being fetched
 	Pulling    int // missing metadata that the machine is looking for
 
 	Refutations, Pulls, LateTicks, Limited, Ignored uint64 // see counters
@@ -33,6 +34,7 @@ func (m *Machine) Stats() Stats {
 		Refutations: m.counters.refutations, Pulls: m.counters.pulls, LateTicks: m.counters.lateTicks,
 		Limited: m.counters.limited, Ignored: m.counters.ignored,
 	}
+	s.Lists = len(m.lists) + len(m.fetching)
 	s.Tombstones = s.Members - s.Live
 	for _, e := range m.earlyReports {
 		s.Early += len(e.reports)

@@ -155,6 +155,7 @@ func (l *fixture) sentTo(to string) *wire.Gossip {
 		all.Reports = append(all.Reports, g.Reports...)
 		all.Pulls = append(all.Pulls, g.Pulls...)
 		all.Metadata = append(all.Metadata, g.Metadata...)
+		all.Summaries = append(all.Summaries, g.Summaries...)
 		all.Changes = append(all.Changes, g.Changes...)
 		all.Missing = append(all.Missing, g.Missing...)
 		all.Wanted = append(all.Wanted, g.Wanted...)

@@ -34,6 +34,8 @@ type Machine struct {
 
 	earlyReports  map[string]*suspicion    // reports about unknown nodes, by subject
 	confirmations map[string]*confirmation // pending, by the metadata's owner
+	lists         sharedLists
+	fetching      map[wire.FunctionsDigest]*record // the record whose pull should bring each missing list
 	timers        timerHeap
 	scratch       []*record // reused for monitor lists
 	pullsQueued   bool      // some record may be in state pullQueued
@@ -73,6 +75,7 @@ func New(now time.Duration, cfg Config) *Machine {
 		rand: cfg.Rand, merge: cfg.Merge, maxMembers: maxMembers, tombstoneTTL: tombstoneTTL,
 		now: now, view: newView(), links: links{byID: make(map[string]*link)},
 		earlyReports: make(map[string]*suspicion), confirmations: make(map[string]*confirmation),
+		lists: make(sharedLists), fetching: make(map[wire.FunctionsDigest]*record),
 		flushAt: never, flushedAt: now - flushInterval, reconcileAt: never, seedDialAt: now,
 	}
 	incarnation := min(max(cfg.Incarnation, 1), wire.MaxIncarnation)
@@ -83,7 +86,7 @@ func New(now time.Duration, cfg Config) *Machine {
 		Stamp: wire.Stamp{Incarnation: incarnation, Version: 1}, MetadataVersion: uint64(incarnation),
 	})
 	m.self.since = now
-	m.self.meta = newMetadata(uint64(incarnation), incarnation, []string{cfg.Metadata})
+	m.setParts(m.self, uint64(incarnation), cfg.Metadata)
 	m.changedAt = now - settleTime
 	m.tickAt = now + time.Duration(m.rand.Int64N(int64(tickInterval)))
 	m.knownSeeds = pacer(m.rand.Float64())

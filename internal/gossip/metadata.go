@@ -36,6 +36,9 @@ type metadata struct {
 	parts       []string // a snapshot followed by deltas
 	unmerged    int      // size of the deltas in parts, with their overhead
 	recent      []string // the deltas leading to version, one per version, oldest first
+
+	list      *sharedList   // the snapshot's functions, which parts then lacks; nil if they are not shared
+	changedAt time.Duration // when parts last grew; never once mergeSettled has dealt with them
 }
 
 // newMetadata returns the metadata that consists of parts.
@@ -54,7 +57,17 @@ func (md *metadata) append(deltas ...string) {
 }
 
 // budget returns the size up to which deltas are preferable to the snapshot.
-func (md *metadata) budget() int { return max(len(md.parts[0]), maxPushedBytes) }
+func (md *metadata) budget() int { return max(len(md.parts[0])+md.listSize(), maxPushedBytes) }
+
+// size returns the size of the snapshot and the unmerged deltas.
+func (md *metadata) size() int { return totalLen(md.parts) + md.listSize() }
+
+func (md *metadata) listSize() int {
+	if md.list == nil {
+		return 0
+	}
+	return md.list.Size()
+}
 
 // deltasSince returns the deltas from version to the current version, or nil if some are
 // missing or they exceed the limits.
@@ -71,7 +84,8 @@ func (md *metadata) deltasSince(version uint64, maxCount, maxBytes int) []string
 }
 
 // compact replaces the parts with their merged snapshot, and forgets the oldest deltas.
-func (md *metadata) compact(snapshot string) {
+func (md *metadata) compact(list *sharedList, snapshot string) {
+	md.list = list
 	md.parts = []string{snapshot}
 	md.unmerged = 0
 	first, size := len(md.recent), 0
@@ -136,6 +150,7 @@ func (m *Machine) applyDeltas(r *record, version uint64, deltas []string) bool {
 // appendDeltas adds the deltas of the next versions of r's metadata.
 func (m *Machine) appendDeltas(r *record, deltas ...string) {
 	r.meta.append(deltas...)
+	r.meta.changedAt = m.now
 	if r.meta.unmerged > r.meta.budget() {
 		m.compact(r)
 	}
@@ -144,29 +159,43 @@ func (m *Machine) appendDeltas(r *record, deltas ...string) {
 // compact merges the parts of r's metadata, and reports whether that was possible. If it
 // was not, another node's metadata is dropped, to be pulled from a node that can merge it.
 func (m *Machine) compact(r *record) bool {
-	snapshot, err := m.merge(r.meta.parts)
-	if err == nil {
-		r.meta.compact(snapshot)
-	} else if r != m.self {
-		r.meta = metadata{}
+	merged := m.mergeParts(r)
+	if !merged && r != m.self {
+		m.setMetadata(r, metadata{})
 	}
-	return err == nil
+	return merged
+}
+
+// mergeParts is like compact, but keeps metadata that cannot be merged.
+func (m *Machine) mergeParts(r *record) bool {
+	md := r.meta
+	parts, err := md.wholeParts()
+	if err != nil {
+		return false
+	}
+	snapshot, err := m.merge(parts)
+	if err != nil {
+		return false
+	}
+	md.compact(m.lists.split(snapshot))
+	m.setMetadata(r, md)
+	m.out.Merged = append(m.out.Merged, r.id)
+	return true
 }
 
 // CompactLargest merges the largest metadata that has pending deltas. Small deltas may have removed most of a snapshot,
 // whose memory only a merge frees. It takes one at a time, because merging is slow.
 func (m *Machine) CompactLargest() {
-	largest := new(metadata)
+	var largest *record
+	size := maxPushedBytes
 	for _, r := range m.view.sorted {
-		if len(r.meta.parts) > 1 && totalLen(r.meta.parts) > totalLen(largest.parts) {
-			largest = &r.meta
+		if len(r.meta.parts) > 1 && r.meta.size() > size {
+			largest = r
+			size = r.meta.size()
 		}
 	}
-	if totalLen(largest.parts) <= maxPushedBytes {
-		return
-	}
-	if snapshot, err := m.merge(largest.parts); err == nil {
-		largest.compact(snapshot)
+	if largest != nil {
+		m.mergeParts(largest)
 	}
 }
 
@@ -186,7 +215,7 @@ func (m *Machine) ReplaceMetadata(now time.Duration, snapshot string) {
 	if m.leaving() {
 		return
 	}
-	m.self.meta = newMetadata(m.self.meta.version+1, m.self.stamp.Incarnation, []string{snapshot})
+	m.setParts(m.self, m.self.meta.version+1, snapshot)
 	m.publishMetadata()
 }
 

@@ -76,7 +76,7 @@ func TestDeltas(t *testing.T) {
 			l.advance(10 * millisecond)
 			pulls := l.sentTo("x").Pulls
 			if tt.want == nil {
-				if diff := cmp.Diff([]wire.Pull{{ID: "x", Wait: true, Base: epoch}}, pulls); diff != "" {
+				if diff := cmp.Diff([]wire.Pull{{ID: "x", Wait: true, Base: epoch, AcceptsSummary: true}}, pulls); diff != "" {
 					t.Error(diff)
 				}
 				return
@@ -108,7 +108,7 @@ func TestPull(t *testing.T) {
 	if diff := cmp.Diff([]string{"far"}, l.sentTo("z").Missing); diff != "" {
 		t.Errorf("z: %s", diff)
 	}
-	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true}}, l.sentTo("x").Pulls); diff != "" {
+	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true, AcceptsSummary: true}}, l.sentTo("x").Pulls); diff != "" {
 		t.Errorf("the announcer is asked for %s", diff)
 	}
 	body := wire.Metadata{ID: "far", Version: epoch, Parts: []string{"b"}}

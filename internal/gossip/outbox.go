@@ -15,7 +15,7 @@ type outbox struct {
 	updates     map[string]uint64
 	reports     []wire.Report
 	pulls       []wire.Pull
-	responses   map[string]uint64 // like updates, for the metadata that the peer has pulled
+	responses   map[string]request // by the ID of the node whose metadata the peer has pulled
 	lacking     []string
 	sendBuckets bool
 	digestMask  uint64   // buckets to include in a digest
@@ -33,12 +33,18 @@ func (o *outbox) addRecord(id string, base uint64) {
 	}
 }
 
-// addResponse queues a node's metadata for a peer that has version base of it.
-func (o *outbox) addResponse(id string, base uint64) {
+// A request is what a pull says about its sender.
+type request struct {
+	base           uint64 // the version of the metadata that it has, or 0
+	acceptsSummary bool
+}
+
+// addResponse queues a node's metadata.
+func (o *outbox) addResponse(id string, req request) {
 	if o.responses == nil {
-		o.responses = make(map[string]uint64)
+		o.responses = make(map[string]request)
 	}
-	o.responses[id] = base
+	o.responses[id] = req
 }
 
 // markDue makes the next TakeOutput drain the outbox of l.
@@ -145,31 +151,40 @@ func (m *Machine) packResponses(p *packer, l *link) {
 	}
 }
 
-// packResponse packs the deltas that the peer has missed, or else all of r's metadata. It
-// reports false if there is nothing to send.
+// packResponse packs the deltas that the peer has missed, or else a summary or all of r's
+// metadata. It reports false if there is nothing to send.
 func (m *Machine) packResponse(p *packer, l *link, r *record) bool {
-	md, base := &r.meta, l.responses[r.id]
-	if md.version <= base {
+	md, req := &r.meta, l.responses[r.id]
+	if md.version <= req.base {
 		return false
 	}
-	texts := md.deltasSince(base, wire.MaxChanges, md.budget())
-	full := base == 0 || texts == nil
-	if full {
-		if !md.fitsResponse() && !m.compact(r) {
-			return false
+	reserve := func(texts []string, extra int) *wire.Gossip {
+		size := 12 + extra + len(r.id) + totalLen(texts) + 2*len(texts)
+		if size > maxPushedBytes {
+			l.addRecord(r.id, md.version) // a peer that has an older record would discard the response
 		}
-		texts = slices.Clip(md.parts)
+		return p.reserve(size)
 	}
-	size := 12 + len(r.id) + totalLen(texts) + 2*len(texts)
-	if size > maxPushedBytes {
-		l.addRecord(r.id, md.version) // a peer that has an older record would discard the response
+	if deltas := md.deltasSince(req.base, wire.MaxChanges, md.budget()); req.base != 0 && deltas != nil {
+		g := reserve(deltas, 0)
+		g.Changes = append(g.Changes, wire.Changes{ID: r.id, Version: md.version, Deltas: deltas})
+		return true
 	}
-	g := p.reserve(size)
-	if full {
-		g.Metadata = append(g.Metadata, wire.Metadata{ID: r.id, Version: md.version, Parts: texts})
-	} else {
-		g.Changes = append(g.Changes, wire.Changes{ID: r.id, Version: md.version, Deltas: texts})
+	if !md.fitsResponse() && !m.compact(r) {
+		return false
 	}
+	if req.acceptsSummary && md.isReplica() {
+		body := wire.Metadata{ID: r.id, Version: md.version, Parts: slices.Clip(md.parts)}
+		g := reserve(body.Parts, len(wire.FunctionsDigest{}))
+		g.Summaries = append(g.Summaries, wire.MetadataSummary{Metadata: body, Functions: md.list.Digest()})
+		return true
+	}
+	parts, err := md.wholeParts()
+	if err != nil {
+		return false
+	}
+	g := reserve(parts, 0)
+	g.Metadata = append(g.Metadata, wire.Metadata{ID: r.id, Version: md.version, Parts: parts})
 	return true
 }
 

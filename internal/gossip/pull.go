@@ -37,6 +37,9 @@ type pull struct {
 	deadline time.Duration // when to check whether the response is overdue
 	timeouts int           // requests that got no response
 	waiters  []waiter
+
+	summary  *wire.MetadataSummary // a response that was not enough; later requests ask for the full metadata
+	replicas []*record             // whose pulls wait for the list that this one should bring
 }
 
 type pullState uint8
@@ -50,7 +53,7 @@ const (
 // A waiter is a peer whose pull gets a response once this node has the metadata.
 type waiter struct {
 	id      string
-	base    uint64
+	request request
 	askedAt time.Duration
 }
 
@@ -102,7 +105,7 @@ func (m *Machine) sendPull(r *record, l *link, wait bool) {
 	r.pull.askedAt = m.now
 	r.pull.deadline = m.now + r.pull.timeout()
 	m.timers.update(r)
-	l.pulls = append(l.pulls, wire.Pull{ID: r.id, Wait: wait, Base: r.base()})
+	l.pulls = append(l.pulls, wire.Pull{ID: r.id, Wait: wait, AcceptsSummary: r.pull.summary == nil, Base: r.base()})
 	m.counters.pulls++
 	m.scheduleFlush()
 }
@@ -214,7 +217,7 @@ func (m *Machine) handleMetadata(b *wire.Metadata, from *link) {
 	}
 	useful := r.accepts(b.Version) && len(b.Parts) > 0
 	if useful {
-		r.meta = newMetadata(b.Version, r.stamp.Incarnation, b.Parts)
+		m.setParts(r, b.Version, b.Parts...)
 		m.emit(Event{Kind: Updated, ID: r.id, MetadataChanged: true})
 	}
 	m.afterResponse(r, from, useful)
@@ -255,7 +258,7 @@ func (m *Machine) afterResponse(r *record, from *link, useful bool) {
 // finishPull ends the pull for r and responds to its waiters.
 func (m *Machine) finishPull(r *record) {
 	waiters := r.pull.waiters
-	r.pull = pull{}
+	m.clearPull(r)
 	m.timers.update(r)
 	m.checkConfirmation(r.id)
 	for _, w := range waiters {
@@ -264,7 +267,7 @@ func (m *Machine) finishPull(r *record) {
 			continue
 		}
 		if m.now-w.askedAt <= maxDeferral {
-			l.addResponse(r.id, w.base)
+			l.addResponse(r.id, w.request)
 		} else {
 			l.lacking = append(l.lacking, r.id)
 		}
@@ -275,11 +278,12 @@ func (m *Machine) finishPull(r *record) {
 // handlePull serves a metadata request.
 func (m *Machine) handlePull(p *wire.Pull, from *link) {
 	r := m.view.byID[p.ID]
+	req := request{base: p.Base, acceptsSummary: p.AcceptsSummary}
 	switch {
 	case r != nil && r.meta.version > 0 && r.meta.version >= r.announced:
-		from.addResponse(p.ID, p.Base)
+		from.addResponse(p.ID, req)
 	case p.Wait && r != nil && r.pull.state != pullNone && !r.pull.awaits(from):
-		r.pull.addWaiter(waiter{id: from.id, base: p.Base, askedAt: m.now})
+		r.pull.addWaiter(waiter{id: from.id, request: req, askedAt: m.now})
 		return
 	default:
 		from.lacking = append(from.lacking, p.ID)

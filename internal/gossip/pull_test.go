@@ -101,7 +101,7 @@ func TestChangeDuringPull(t *testing.T) {
 	l.deliver("y", changeOf("far", 1, "+1"))
 	l.deliver("x", metadataOf("far", epoch, "body"))
 	l.advance(10 * millisecond)
-	if diff := cmp.Diff([]wire.Pull{{ID: "far", Base: epoch}}, l.sentTo("x").Pulls); diff != "" {
+	if diff := cmp.Diff([]wire.Pull{{ID: "far", Base: epoch, AcceptsSummary: true}}, l.sentTo("x").Pulls); diff != "" {
 		t.Fatal(diff)
 	}
 	l.deliver("x", &wire.Gossip{Changes: []wire.Changes{{ID: "far", Version: epoch + 1, Deltas: []string{"+1"}}}})
@@ -128,7 +128,7 @@ func TestRestartedNodeIsPulledInFull(t *testing.T) {
 	restart.Records[0].Stamp.Incarnation++
 	l.deliver("x", restart)
 	l.advance(10 * millisecond)
-	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true}}, l.sentTo("x").Pulls); diff != "" {
+	if diff := cmp.Diff([]wire.Pull{{ID: "far", Wait: true, AcceptsSummary: true}}, l.sentTo("x").Pulls); diff != "" {
 		t.Error(diff)
 	}
 }

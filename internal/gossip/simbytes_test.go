@@ -25,7 +25,7 @@ var kindNames = [kinds]string{"hello", "body", "repair", "record", "report", "pu
 
 func kindOf(g *wire.Gossip) kind {
 	switch {
-	case len(g.Metadata) > 0 || len(g.Changes) > 0:
+	case len(g.Metadata) > 0 || len(g.Changes) > 0 || len(g.Summaries) > 0:
 		return kindBody
 	case g.Buckets != nil || g.Digest != nil || len(g.Wanted) > 0:
 		return kindRepair

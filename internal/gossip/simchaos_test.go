@@ -72,6 +72,10 @@ func (c *chaos) setUp() {
 		w.wire.encoded = true
 		c.kind = "encoded"
 	}
+	if c.seed%2 == 1 {
+		w.replicas = true
+		c.kind += ", replicas"
+	}
 	if w.rng.IntN(4) == 0 {
 		w.metadataBytes = 7000
 	}

@@ -71,7 +71,7 @@ func (p *process) diffMember(q *process, metadata bool) string {
 	if m.MetadataVersion != own.AnnouncedVersion {
 		return fmt.Sprintf("has body %d of %d", m.MetadataVersion, own.AnnouncedVersion)
 	}
-	serial, content, err := contentOf(m.Parts)
+	serial, content, err := contentOf(m.Parts, m.Functions)
 	if err != nil {
 		return err.Error()
 	}

@@ -27,18 +27,46 @@ func (p *process) metadata() string { return p.w.snapshot(p.serial, p.content) }
 // snapshot returns a version of the metadata of a process. Only its first two numbers matter.
 func (w *world) snapshot(serial, content int) string {
 	s := fmt.Sprintf("body %d %d ", serial, content)
+	if w.replicas {
+		text, _ := wire.AppendCatalog(nil, &wire.Catalog{Resources: []string{s}, Functions: functionsOf(serial, content)}) // it is within the limits
+		return string(text)
+	}
 	return s + strings.Repeat("b", max(0, w.metadataBytes-len(s)))
 }
 
+// functionsOf returns what a process offers in a world of replicas: one of a few lists, which changes with its content.
+func functionsOf(serial, content int) []wire.Offer {
+	return []wire.Offer{{Name: fmt.Sprint("service", (serial+content)%3), Doc: strings.Repeat("d", wire.MinSharedCatalog)}}
+}
+
+// bodyOf returns the numbers in a snapshot, as the text of a world without replicas. shared may be nil.
+func bodyOf(snapshot string, shared *wire.SharedFunctions) string {
+	catalog, err := wire.DecodeCatalog(snapshot)
+	if err != nil {
+		return snapshot
+	}
+	if shared != nil {
+		catalog.Functions = shared.Catalog().Functions
+	}
+	serial, content, _ := contentOf(catalog.Resources, nil)
+	if len(catalog.Functions) != 1 || catalog.Functions[0].Name != functionsOf(serial, content)[0].Name {
+		return "the functions of another process"
+	}
+	return catalog.Resources[0]
+}
+
 func (w *world) mergeParts(parts []string) (string, error) {
-	serial, content, err := contentOf(parts)
+	serial, content, err := contentOf(parts, nil)
 	return w.snapshot(serial, content), err
 }
 
 // contentOf returns the process serial and the version of its content that the parts of metadata
 // add up to: each delta must continue what was before it.
-func contentOf(parts []string) (serial, content int, err error) {
+func contentOf(parts []string, shared *wire.SharedFunctions) (serial, content int, err error) {
 	for i, part := range parts {
+		if i == 0 && !strings.HasPrefix(part, "body") {
+			part = bodyOf(part, shared)
+		}
 		kind, rest, _ := strings.Cut(part, " ")
 		first, rest, _ := strings.Cut(rest, " ")
 		second, _, _ := strings.Cut(rest, " ")
@@ -72,6 +100,10 @@ func cloneGossip(g *wire.Gossip) *wire.Gossip {
 	c.Metadata = slices.Clone(g.Metadata)
 	for i := range c.Metadata {
 		c.Metadata[i].Parts = slices.Clone(c.Metadata[i].Parts)
+	}
+	c.Summaries = slices.Clone(g.Summaries)
+	for i := range c.Summaries {
+		c.Summaries[i].Parts = slices.Clone(c.Summaries[i].Parts)
 	}
 	c.Changes = slices.Clone(g.Changes)
 	for i := range c.Changes {

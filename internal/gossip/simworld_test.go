@@ -34,6 +34,7 @@ type world struct {
 	byURL         map[string]*host
 	oracle        oracle
 	wire          wireMode
+	replicas      bool          // snapshots are real catalogs, whose functions the nodes share
 	metadataBytes int           // size of a catalog, roughly
 	tombstoneTTL  time.Duration // 0 for the default
 	maxMembers    int           // 0 for the default

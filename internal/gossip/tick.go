@@ -19,6 +19,7 @@ func (m *Machine) tick() {
 	}
 	m.sweep()
 	m.expire()
+	m.mergeSettled()
 	m.refuteDeferred()
 	m.discover()
 	m.reconcile()
@@ -100,13 +101,15 @@ func (m *Machine) evictDeadMetadata() {
 	}
 	slices.SortStableFunc(dead, func(a, b *record) int { return cmp.Compare(a.since, b.since) })
 	for _, r := range dead[:excess] {
-		r.meta = metadata{}
+		m.setMetadata(r, metadata{})
 	}
 }
 
 func (m *Machine) forget(r *record) {
 	m.addLostNode(r)
-	r.suspicion, r.pull, r.reconnectBy = nil, pull{}, never
+	m.setMetadata(r, metadata{})
+	m.clearPull(r)
+	r.suspicion, r.reconnectBy = nil, never
 	m.timers.update(r)
 	m.view.remove(r)
 	m.emit(Event{Kind: Forgotten, ID: r.id})

@@ -41,7 +41,7 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		scratch = appendKey(scratch[:0], d.Added[i].Name, d.Added[i].Locs)
 		changes[string(scratch)] = i
 	}
-	next := &Catalog{Resources: c.Resources, Functions: make([]Offer, 0, len(c.Functions)+len(d.Added))}
+	next := &Catalog{Resources: c.Resources, Functions: c.Functions}
 	next.Departures = d.Departures
 	if !d.SetsDepartures {
 		next.Departures = editDepartures(c.Departures, d.Departures)
@@ -53,6 +53,10 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 	if len(d.Certificates) > 0 {
 		next.Certificates = d.Certificates
 	}
+	if len(changes) == 0 {
+		return next
+	}
+	next.Functions = make([]Offer, 0, len(c.Functions)+len(d.Added))
 	add := func(o Offer) {
 		scratch = appendKey(scratch[:0], o.Name, o.Locs)
 		i, changed := changes[string(scratch)]

@@ -55,21 +55,30 @@ func (t *tableWriter) offers(list []Offer) {
 		o := &list[i]
 		t.str(o.Name)
 		t.set(o.Locs)
-		if o.Declared {
-			t.str(declaredPrefix + o.Signature)
-		} else {
-			t.str(o.Signature)
-		}
+		t.str(o.markedSignature())
 		t.str(o.Doc)
-		options := uint64(o.Fingerprint)<<offerFingerprintShift | uint64(o.Names)<<offerNamesShift | uint64(o.Input)<<offerInputShift
-		if o.Idempotent {
-			options |= offerIdempotent
-		}
-		if o.Sharded {
-			options |= offerSharded
-		}
-		t.body = binary.AppendUvarint(t.body, options)
+		t.body = binary.AppendUvarint(t.body, o.options())
 	}
+}
+
+// markedSignature returns the signature as it is encoded.
+func (o *Offer) markedSignature() string {
+	if o.Declared {
+		return declaredPrefix + o.Signature
+	}
+	return o.Signature
+}
+
+// options returns the offer's option bits.
+func (o *Offer) options() uint64 {
+	options := uint64(o.Fingerprint)<<offerFingerprintShift | uint64(o.Names)<<offerNamesShift | uint64(o.Input)<<offerInputShift
+	if o.Idempotent {
+		options |= offerIdempotent
+	}
+	if o.Sharded {
+		options |= offerSharded
+	}
+	return options
 }
 
 func (d *tableReader) offers(field string) []Offer {

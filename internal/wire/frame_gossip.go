@@ -34,10 +34,8 @@ func DecodeGossip(body []byte) (*Gossip, error) {
 }
 
 func (c *coder) gossip(g *Gossip) {
-	var bases []Pull // they have a section of their own, because released nodes reject a pull with another field
-	if slices.ContainsFunc(g.Pulls, func(p Pull) bool { return p.Base != 0 }) {
-		bases = g.Pulls
-	}
+	bases := pullsIfAny(g.Pulls, func(p Pull) bool { return p.Base != 0 })
+	accepts := pullsIfAny(g.Pulls, func(p Pull) bool { return p.AcceptsSummary })
 	for c.beginSections(); c.nextPass(); {
 		if c.tlv(1, "tick", g.Tick != nil) {
 			c.tick(part(c, &g.Tick))
@@ -100,14 +98,39 @@ func (c *coder) gossip(g *Gossip) {
 		if c.tlv(17, "token", g.Token != "") {
 			c.opaque(&g.Token)
 		}
+		if c.tlv(18, "summaries", len(g.Summaries) > 0) {
+			c.summaries(&g.Summaries)
+		}
+		if c.tlv(19, "accepts", len(accepts) > 0) {
+			for i := range list(c, &accepts, 1) {
+				c.option(&accepts[i].AcceptsSummary)
+			}
+		}
 	}
-	if len(bases) > 0 && len(bases) != len(g.Pulls) {
-		c.r.fail("bases", "has %d entries, must have one for each of %d pulls", len(bases), len(g.Pulls))
-		return
-	}
-	for i := range bases {
+	for i := range c.perPull("bases", bases, g) {
 		set(c, &g.Pulls[i].Base, bases[i].Base)
 	}
+	for i := range c.perPull("accepts", accepts, g) {
+		set(c, &g.Pulls[i].AcceptsSummary, accepts[i].AcceptsSummary)
+	}
+}
+
+// pullsIfAny returns the entries of a section that adds a field to each pull, or nil if no pull has the field. Such
+// fields have their own sections, because released nodes reject a longer pull.
+func pullsIfAny(pulls []Pull, has func(Pull) bool) []Pull {
+	if slices.ContainsFunc(pulls, has) {
+		return pulls
+	}
+	return nil
+}
+
+// perPull returns the entries of such a section, or fails if they do not match the pulls of g.
+func (c *coder) perPull(field string, entries []Pull, g *Gossip) []Pull {
+	if len(entries) > 0 && len(entries) != len(g.Pulls) {
+		c.r.fail(field, "has %d entries, must have one for each of %d pulls", len(entries), len(g.Pulls))
+		return nil
+	}
+	return entries
 }
 
 func (c *coder) tick(t *Tick) {
@@ -136,6 +159,14 @@ func (c *coder) metadata(m *Metadata) {
 	c.raw(&m.ID)
 	c.uvarint(&m.Version)
 	c.raws(&m.Parts)
+}
+
+func (c *coder) summaries(p *[]MetadataSummary) {
+	for i := range list(c, p, 5+len(FunctionsDigest{})) {
+		s := &(*p)[i]
+		c.metadata(&s.Metadata)
+		c.fixed(s.Functions[:], "is truncated: a digest is 32 bytes")
+	}
 }
 
 func (c *coder) confirmation(x *Confirmation) {

@@ -58,6 +58,11 @@ var nodeMetadata = rapid.Custom(func(t *rapid.T) wire.Metadata {
 	}
 })
 
+var summaries = rapid.Custom(func(t *rapid.T) wire.MetadataSummary {
+	digest := rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "functions")
+	return wire.MetadataSummary{Metadata: nodeMetadata.Draw(t, "metadata"), Functions: wire.FunctionsDigest(digest)}
+})
+
 var digests = rapid.Custom(func(t *rapid.T) *wire.Digest {
 	entry := rapid.Custom(func(t *rapid.T) wire.DigestEntry {
 		return wire.DigestEntry{Key: hashes.Draw(t, "key"), Stamp: stamps.Draw(t, "stamp"), MetadataVersion: metadataVersions.Draw(t, "body")}
@@ -66,7 +71,7 @@ var digests = rapid.Custom(func(t *rapid.T) *wire.Digest {
 })
 
 var pulls = rapid.Custom(func(t *rapid.T) wire.Pull {
-	return wire.Pull{ID: nodeIDs.Draw(t, "id"), Wait: rapid.Bool().Draw(t, "wait")}
+	return wire.Pull{ID: nodeIDs.Draw(t, "id"), Wait: rapid.Bool().Draw(t, "wait"), AcceptsSummary: rapid.Bool().Draw(t, "accepts summary")}
 })
 
 var confirmations = rapid.Custom(func(t *rapid.T) wire.Confirmation {
@@ -91,6 +96,7 @@ var gossips = rapid.Custom(func(t *rapid.T) *wire.Gossip {
 		Missing:  several(t, "lacking", nodeIDs),
 		Wanted:   several(t, "wanted", hashes),
 
+		Summaries:     several(t, "summaries", summaries),
 		Confirmations: several(t, "confirmations", confirmations),
 	}
 	for i := range g.Pulls {

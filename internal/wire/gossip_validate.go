@@ -18,6 +18,7 @@ func (g *Gossip) validate() *rpcerr.Error {
 	checkAll(&b, "reports", g.Reports, (*fieldChecker).report)
 	checkAll(&b, "pulls", g.Pulls, (*fieldChecker).pull)
 	checkAll(&b, "bodies", g.Metadata, (*fieldChecker).metadata)
+	checkAll(&b, "summaries", g.Summaries, (*fieldChecker).summary)
 	checkAll(&b, "changes", g.Changes, (*fieldChecker).changes)
 	checkAll(&b, "lacking", g.Missing, (*fieldChecker).missingID)
 	checkAll(&b, "confirmations", g.Confirmations, (*fieldChecker).confirmation)
@@ -47,6 +48,9 @@ func (g *Gossip) entries() int {
 	for i := range g.Metadata {
 		n += len(g.Metadata[i].Parts)
 	}
+	for i := range g.Summaries {
+		n += 1 + len(g.Summaries[i].Parts)
+	}
 	for i := range g.Changes {
 		n += 1 + len(g.Changes[i].Deltas)
 	}
@@ -62,6 +66,7 @@ func (b *fieldChecker) lists(g *Gossip) {
 	b.atMost("reports", len(g.Reports), maxGossipList, "entries")
 	b.atMost("pulls", len(g.Pulls), maxGossipList, "entries")
 	b.atMost("bodies", len(g.Metadata), maxGossipList, "entries")
+	b.atMost("summaries", len(g.Summaries), maxGossipList, "entries")
 	b.atMost("changes", len(g.Changes), maxGossipList, "entries")
 	b.atMost("lacking", len(g.Missing), maxGossipList, "entries")
 	b.atMost("wanted", len(g.Wanted), maxGossipList, "entries")
@@ -134,6 +139,8 @@ func (b *fieldChecker) metadata(m *Metadata) {
 	b.atMost("parts", len(m.Parts), maxParts, "entries")
 	b.deltas("parts", m.Parts[1:])
 }
+
+func (b *fieldChecker) summary(s *MetadataSummary) { b.metadata(&s.Metadata) }
 
 // deltas checks the sizes of encoded deltas. Only nodes that need a delta decode it.
 func (b *fieldChecker) deltas(field string, list []string) {

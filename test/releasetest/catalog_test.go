@@ -42,3 +42,36 @@ func TestCatalogChanges(t *testing.T) {
 		})
 	})
 }
+
+// TestReplicaCatalogs checks that a node gets the functions of each replica, whichever version shares or relays them.
+func TestReplicaCatalogs(t *testing.T) {
+	doc := strings.Repeat("d", 5000)
+	eachRelease(t, func(t *testing.T, old, today *version) {
+		bothWays(t, old, today, func(t *testing.T, v, other *version) {
+			awaitReplicas := func(n *node) {
+				client := nodetest.Connect(t, n.url, mpreg.Timeout(patience))
+				testkit.Eventually(t, "the node lists both replicas", func() bool {
+					members, err := mpreg.Call[[]struct{ Functions []mpreg.FunctionInfo }](t.Context(), client, "mpreg.peers")
+					testkit.Must(t, err)
+					replicas := 0
+					for _, m := range members {
+						if slices.ContainsFunc(m.Functions, func(f mpreg.FunctionInfo) bool { return f.Doc == doc }) {
+							replicas++
+						}
+					}
+					return replicas == 2
+				})
+				testkit.Must(t, client.Close())
+			}
+			first := serve(t, v, "first", settings{})
+			second := serve(t, v, "second", settings{peers: []*node{first}})
+			for _, n := range []*node{first, second} {
+				defer testkit.RegisterWorker(t, n.url, fmt.Sprintf(`{"fun":"shared","doc":%q}`, doc)).Close()
+			}
+			awaitReplicas(first)
+			relay := serve(t, other, "relay", settings{peers: []*node{first}})
+			awaitReplicas(relay)
+			awaitReplicas(serve(t, today, "newcomer", settings{peers: []*node{relay}}))
+		})
+	})
+}
