@@ -52,6 +52,7 @@ func measure(t *testing.T, n int) {
 	report := func(what string, value float64) { t.Logf("%4d nodes: %-40s %9.2f", n, what, value) }
 	testkit.Pass(15 * time.Second)
 	report("idle CPU before any call, ms/s", idleCPU(10*time.Second)/float64(n))
+	report("heap before any call, MB", heap()/1e6/float64(n))
 	for i, node := range c.Nodes() {
 		for k := range 4 * functions { // a node times only some of its fast calls
 			_, err := node.Server().Client().Call(t.Context(), functionName((i+1)%services, k%functions), k)
@@ -66,6 +67,7 @@ func measure(t *testing.T, n int) {
 	report("later refreshes, MB", ui.refresh()/1e6)
 	testkit.Pass(time.Minute) // unused connections close
 	report("idle CPU two minutes after calls, ms/s", idleCPU(20*time.Second)/float64(n))
+	report("gossip to a newcomer, MB", rejoin(t, c.Node(n-1))/1e6)
 }
 
 func start(t *testing.T, n int) *mpregtest.Cluster {
@@ -80,6 +82,19 @@ func start(t *testing.T, n int) *mpregtest.Cluster {
 			}
 			return nil
 		}))
+}
+
+// rejoin replaces a node with a new process, and returns the bytes of gossip that this receives in its first 2 s.
+func rejoin(t *testing.T, node *mpregtest.Node) float64 {
+	want := node.Server().Status().Members.Alive
+	testkit.Must(t, node.Stop())
+	node.Restart()
+	testkit.Pass(2 * time.Second)
+	status := node.Server().Status()
+	if status.Members.Alive != want {
+		t.Fatalf("the newcomer has the catalogs of %d nodes, want %d", status.Members.Alive, want)
+	}
+	return float64(status.GossipBytes.In)
 }
 
 func functionName(service, i int) string {
