@@ -51,6 +51,22 @@ func TestCatalogDoesNotScanMembers(t *testing.T) {
 	}
 }
 
+func TestCatalogChangeKeepsDirectory(t *testing.T) {
+	p := newSyntheticPeers(t)
+	p.join("a", emptyCatalog)
+	before := p.table.lookUp()
+	p.change("a", &wire.Delta{Added: []wire.Offer{{Name: "f"}}})
+	if p.table.lookUp() != before {
+		t.Error("the directory was rebuilt, which scans all members")
+	}
+	left := peerRecord("a", 2)
+	left.Stamp.State = wire.Left
+	p.receive(&wire.Gossip{Records: []wire.Record{left}})
+	if got := p.StateOf("a"); got != gossip.Left {
+		t.Errorf("after leaving, a is %v", got)
+	}
+}
+
 func TestRestartedNodeMakesUpForPredecessor(t *testing.T) {
 	c := newTestCluster(t)
 	crashed := addMember(c, "crashed", gossip.Dead)

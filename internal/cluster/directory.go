@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/gossip"
 )
@@ -22,6 +23,13 @@ type directoryEntry struct {
 // dropDirectory must be called when a member is added or removed, or its name, URLs, state or incarnation
 // change. memberTable.mu must be held.
 func (t *memberTable) dropDirectory() { t.directory.Store(nil) }
+
+// matches reports whether info would leave the directory as it is, as after a change of m's catalog. memberTable.mu must
+// be held.
+func (m *Member) matches(info gossip.Member) bool {
+	sameIdentity := m.name == info.Name && slices.Equal(m.urls, info.URLs) && m.gossipIncarnation == uint64(info.Incarnation)
+	return m.known && sameIdentity && m.state == info.State
+}
 
 // lookUp returns the current directory. Only the first call after a change takes the lock. memberTable.mu must not be
 // held, here or in the lookups below.
