@@ -45,7 +45,7 @@ func TestCatalogChanges(t *testing.T) {
 
 // TestReplicaCatalogs checks that a node gets the functions of each replica, whichever version shares or relays them.
 func TestReplicaCatalogs(t *testing.T) {
-	doc := strings.Repeat("d", 5000)
+	doc := strings.Repeat("d", 4000)
 	eachRelease(t, func(t *testing.T, old, today *version) {
 		bothWays(t, old, today, func(t *testing.T, v, other *version) {
 			awaitReplicas := func(n *node) {
