@@ -98,6 +98,10 @@ func TestNewcomerMergesGroupsAmongManySeeds(t *testing.T) {
 				wantAlive(t, c.Node(0).Server(), nodes-1)
 				joinBySeeds(t, c, seedURLs(prefix, nodes))
 				testkit.Pass(wait)
+				if c.Node(nodes-1).Server().Status().Members.Alive == 1 {
+					t.Error("the newcomer has not reached the separate group")
+				}
+				testkit.Pass(15 * time.Second) // the groups may learn of each other only by repair
 				wantAlive(t, c.Node(0).Server(), nodes+1)
 			})
 		})
