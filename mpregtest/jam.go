@@ -4,7 +4,7 @@ import "github.com/mpreg/mpreg/internal/hook"
 
 func init() { //nolint:gochecknoinits // internal packages cannot import this one
 	hook.Jam = func(cluster any, from, to, size int) {
-		c := cluster.(*Cluster)
+		c, _ := cluster.(*Cluster)
 		c.network.jam(c.route(from, to), size)
 	}
 }
