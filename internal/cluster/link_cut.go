@@ -109,7 +109,8 @@ func (m *Member) responds() bool {
 
 // ticksUntilCut returns after how many quiet ticks a link to m counts as cut. memberTable.mu must be held.
 func (m *Member) ticksUntilCut() int {
-	mayBePaused := m.best.Load() != nil || m.state == gossip.Suspect || m.silentAgain
+	// Gossip never suspects a node that is draining, so any state but Alive may hide a pause.
+	mayBePaused := m.best.Load() != nil || m.state != gossip.Alive || m.silentAgain
 	switch {
 	case mayBePaused && !m.responds():
 		return pauseTicks

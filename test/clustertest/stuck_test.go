@@ -207,3 +207,18 @@ func TestPausesKeepLongCalls(t *testing.T) {
 		}
 	})
 }
+
+// TestPauseKeepsCallsOfDrainingNode pauses a provider that gossip cannot suspect, and that would reject a retry.
+func TestPauseKeepsCallsOfDrainingNode(t *testing.T) {
+	stuckTrials(t, "provider", 3, func(r *stuckRig) {
+		done := testkit.Later(func() (struct{}, error) { return struct{}{}, r.call(20*time.Second, 0, time.Minute) })
+		testkit.Pass(time.Second)
+		stopped := testkit.Later(func() (struct{}, error) { return struct{}{}, r.Node(1).Stop() })
+		testkit.Pass(6 * time.Second)
+		r.Node(1).Freeze()
+		testkit.Pass(5500 * time.Millisecond)
+		r.Node(1).Thaw()
+		testkit.Must(r.t, (<-done).Err)
+		testkit.Must(r.t, (<-stopped).Err)
+	})
+}
