@@ -9,8 +9,11 @@ import (
 )
 
 // When a link goes silent, its pending idempotent requests are hedged: each is sent again on the next link, and the first
-// outcome counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
+// result counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
 // fail if that node is the only provider of its function.
+//
+// No error ends the other attempt, not even a function's own. The function may have failed because it needs the paused
+// node, or because the other attempt holds a lock.
 
 // attempt makes one attempt to execute a request on cl, and hedges it if cl goes silent.
 func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wire.Response, error) {
@@ -24,7 +27,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	stop := context.AfterFunc(cl.silence, func() {
 		defer close(h.done)
 		h.run(ctx, cl)
-		if isOutcome(h.response) {
+		if succeeded(h.response) {
 			cancel()
 		}
 	})
@@ -32,17 +35,21 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	if stop() {
 		return response, err
 	}
-	if isOutcome(response) {
+	if succeeded(response) {
 		cancel()
 	}
 	<-h.done
 	switch {
-	case isOutcome(response) || !h.mayHaveRun:
-		return response, err
-	case isOutcome(h.response):
+	case succeeded(response):
+		return response, nil
+	case succeeded(h.response):
 		return h.response, nil
 	}
-	return nil, failureOf(response, err).WithExecuted(rpcerr.ExecutedMaybe)
+	failure := failureOf(response, err)
+	if h.mayHaveRun && failure.Executed == rpcerr.ExecutedNo {
+		failure = failure.WithExecuted(rpcerr.ExecutedMaybe)
+	}
+	return nil, failure
 }
 
 // A hedge is the second attempt of a request whose link has gone silent.
@@ -63,11 +70,8 @@ func (h *hedge) run(ctx context.Context, silent *clientLink) {
 		return
 	}
 	h.response, err = c.sendOn(ctx, next, &RoundTrip{Request: &h.request, Buffer: rpc.NewExchange()})
-	h.mayHaveRun = isOutcome(h.response) || !notStarted(&h.request, failureOf(h.response, err))
+	h.mayHaveRun = succeeded(h.response) || !notStarted(&h.request, failureOf(h.response, err))
 }
 
-// isOutcome reports whether a response, which may be nil, has a result or a function's own error. After any other
-// failure, the other attempt may do better.
-func isOutcome(response *wire.Response) bool {
-	return response != nil && (response.Error == nil || response.Error.Executed == rpcerr.ExecutedYes)
-}
+// succeeded reports whether a response, which may be nil, has a result.
+func succeeded(response *wire.Response) bool { return response != nil && response.Error == nil }

@@ -80,14 +80,6 @@ func TestSilentNodeDoesNotHoldIdempotentCalls(t *testing.T) {
 		}
 		calls.Wait()
 	})
-	inBubble(t, "the function's own error", func(t *testing.T) {
-		r := newSilentRig(t, []int{0, 1}, []int{1})
-		r.Node(0).Freeze()
-		err := (<-r.start(t, -1, mpreg.Idempotent(), limit)).Err
-		if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Executed != mpreg.ExecutedYes {
-			t.Errorf("got %v, want the error of the function", err)
-		}
-	})
 	inBubble(t, "a call that outlasts the first connection", func(t *testing.T) {
 		r := newSilentRig(t, []int{0, 1}, []int{1})
 		r.Node(0).Freeze()
@@ -124,6 +116,41 @@ func TestPausedNodeKeepsItsCalls(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestFailedAttemptLetsTheOtherFinish calls a function that fails while another run holds its lock.
+func TestFailedAttemptLetsTheOtherFinish(t *testing.T) {
+	for name, beforePause := range map[string]time.Duration{"second fails": time.Second, "first fails": 0} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newSilentRig(t, []int{0, 1}, nil)
+			var running sync.Mutex
+			r.Node(2).Server().MustRegister("f", func(int) (int, error) {
+				if !running.TryLock() {
+					return 0, errors.New("already running")
+				}
+				defer running.Unlock()
+				testkit.Pass(8 * time.Second)
+				return 2, nil
+			})
+			r.WaitConverged()
+			done := r.start(t, 0, mpreg.Idempotent())
+			testkit.Pass(beforePause)
+			r.Node(0).Freeze()
+			testkit.Pass(5500 * time.Millisecond)
+			r.Node(0).Thaw()
+			testkit.Must(t, (<-done).Err)
+		})
+	}
+	inBubble(t, "both fail", func(t *testing.T) {
+		r := newSilentRig(t, []int{0, 1}, []int{1})
+		r.Node(0).Freeze()
+		done := r.start(t, -1, mpreg.Idempotent())
+		r.pause(5500 * time.Millisecond)
+		err := (<-done).Err
+		if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Executed != mpreg.ExecutedYes {
+			t.Errorf("got %v, want the error of the function", err)
+		}
+	})
 }
 
 // TestHedgeOfSilentNodeMayHaveRun lets the first attempt fail as not executed, after the second has lost its provider.

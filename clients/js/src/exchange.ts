@@ -1,6 +1,6 @@
 import { clientClosed, codes, fromWire, messageOf, MpregError, notExecuted } from "./errors.js";
 import { after, backoff, Deferred, onAbort } from "./events.js";
-import { Hedge, isOutcome } from "./hedge.js";
+import { Hedge } from "./hedge.js";
 import { lostResponse } from "./link.js";
 import { encodeMessage } from "./messages.js";
 import { Attempts, classify, isNodeLoss, notStarted } from "./retry.js";
@@ -179,7 +179,7 @@ export class Exchange {
     const outcome = async () => {
       const response = await first.promise;
       unsubscribe();
-      return isOutcome(response) ? response : ((await hedge?.outcome) ?? response);
+      return response.error ? ((await hedge?.outcome) ?? response) : response;
     };
     try {
       return await this.#waitFor((resolve, reject) => {

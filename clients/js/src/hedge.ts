@@ -5,14 +5,10 @@ import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { Incoming } from "./protocol.js";
 
-/** Reports whether a response has a result or a function's own error, so that no other attempt can do better. */
-export function isOutcome(response: Incoming): boolean {
-  return !response.error || response.error.details?.executed === "yes";
-}
-
 /**
  * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
- * may only be paused, and may be the function's only provider.
+ * may only be paused, and may be the function's only provider. No error ends the other attempt. Even a function's
+ * own may be due to the pause, or to a lock of that attempt.
  */
 export class Hedge {
   /** Whether the request was written, and so may have run. */
@@ -33,7 +29,7 @@ export class Hedge {
     else this.#cancel = connection.wait({ connected: (next) => this.#send(next), failed: () => this.cancel() }, true);
   }
 
-  /** Resolves to undefined if the attempt ends without an outcome; see isOutcome. */
+  /** Resolves to undefined if the attempt fails. */
   get outcome(): Promise<Incoming | undefined> {
     return this.#outcome.promise;
   }
@@ -59,7 +55,7 @@ export class Hedge {
       return;
     }
     this.sent = true;
-    link.request(u, data, (response) => this.#outcome.resolve(isOutcome(response) ? response : undefined));
+    link.request(u, data, (response) => this.#outcome.resolve(response.error ? undefined : response));
   }
 
   #tryEncode(u: string, link: Link): Encoded | undefined {

@@ -1,4 +1,4 @@
-// An idempotent request on a silent link is sent again, and the first outcome counts.
+// An idempotent request on a silent link is sent again, and the first result counts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connected, outcome, stopClock, twoNodes } from "./support.mjs";
@@ -42,6 +42,23 @@ const scenarios = {
     await second.sync();
     first.succeed(request, "first");
     assert.equal(await call, "first");
+  },
+
+  async "the function fails in the second attempt"(t) {
+    const { call, first, request, second, hedge } = await hedged(t);
+    second.fail(hedge, 1003, { executed: "yes", command: "f" });
+    await second.sync();
+    first.succeed(request, "first");
+    assert.equal(await call, "first");
+  },
+
+  async "the function fails in the first attempt"(t) {
+    const { call, first, request, second, hedge } = await hedged(t);
+    first.fail(request, 1003, { executed: "yes", command: "f" });
+    await second.sync();
+    await second.sync();
+    second.succeed(hedge, "second");
+    assert.equal(await call, "second");
   },
 
   async "the hedge outlives the first link"(t) {

@@ -94,11 +94,6 @@ def _is_node_loss(failure: Error) -> bool:
     return failure.code == UNAVAILABLE and about_node and failure.executed != "yes"
 
 
-def _is_outcome(response: Message) -> bool:
-    """Reports whether a response has a result or a function's own error, so that no other attempt can do better."""
-    return not response.get("error") or from_wire(response["error"]).executed == "yes"
-
-
 class Exchange:
     """A request from its first attempt to its outcome. Any thread may create it, and one event loop runs it."""
 
@@ -217,6 +212,7 @@ class Exchange:
         """Makes one attempt, and a second on the next connection if the first goes silent.
 
         The first attempt goes on, because its node may only be paused, and may be the function's only provider.
+        No error ends the other attempt. Even a function's own may be due to the pause, or to a lock of that attempt.
         """
         hedge: asyncio.Task[Message | None] | None = None
 
@@ -226,9 +222,9 @@ class Exchange:
 
         try:
             response = await self._send(connection, start_hedge)
-            if hedge is None or _is_outcome(response) or (second := await hedge) is None:
+            if hedge is None or not response.get("error") or (second := await hedge) is None:
                 return response
-            if _is_outcome(second):
+            if not second.get("error"):
                 return second
             if not self._not_started(failure := from_wire(second["error"])):
                 self._started.append(failure)
@@ -246,7 +242,7 @@ class Exchange:
             response = await self._send(connection)
         except Exception:  # the request was not sent, so the first attempt decides
             return None
-        if _is_outcome(response):
+        if not response.get("error"):
             silent.fail(first, CANCELED, "another node has responded")
         return response
 

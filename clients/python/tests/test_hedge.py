@@ -1,4 +1,4 @@
-"""An idempotent request on a silent connection is sent again, and the first outcome counts."""
+"""An idempotent request on a silent connection is sent again, and the first result counts."""
 
 import asyncio
 
@@ -32,6 +32,19 @@ class HedgeTest(AsyncCase):
         await self.reject(second, hedge, "no")
         first.respond(request, {"f": "first"})
         self.assertEqual(await call, "first")
+
+    async def test_function_fails_in_the_second_attempt(self):
+        call, (first, request), (second, hedge) = await self.hedged()
+        await self.reject(second, hedge, "yes")
+        first.respond(request, {"f": "first"})
+        self.assertEqual(await call, "first")
+
+    async def test_function_fails_in_the_first_attempt(self):
+        call, (first, request), (second, hedge) = await self.hedged()
+        first.node.awake.set()
+        await self.reject(first, request, "yes")
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await call, "second")
 
     async def test_hedge_outlives_the_first_connection(self):
         call, (first, _), (second, request) = await self.hedged()
