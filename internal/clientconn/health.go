@@ -16,6 +16,10 @@ const (
 	maxSilentProbes  = 3
 )
 
+// hedgeDelay is the time from the first ping without a response until idempotent requests are hedged. It is the longest
+// that another node takes to notice the silence. Any sooner, that node might forward them to the silent one.
+const hedgeDelay = 4100 * time.Millisecond
+
 // errSilent reports that a link was abandoned although its node may recover.
 var errSilent = errors.New("node unresponsive with calls pending")
 
@@ -72,7 +76,7 @@ func (cl *clientLink) probeWhileActive(interval time.Duration) error {
 		if silent > maxSilentProbes {
 			cl.abandon()
 			cl.silentSince = lastReceived
-			cl.reportSilence()
+			time.AfterFunc(hedgeDelay-maxSilentProbes*interval, cl.reportSilence)
 			return errSilent
 		}
 	}

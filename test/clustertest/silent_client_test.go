@@ -3,6 +3,7 @@ package clustertest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -66,7 +67,7 @@ func (r *silentRig) pause(d time.Duration) {
 }
 
 func TestSilentNodeDoesNotHoldIdempotentCalls(t *testing.T) {
-	limit := mpreg.Timeout(4500 * time.Millisecond)
+	limit := mpreg.Timeout(5 * time.Second)
 	inBubble(t, "more calls than the retry budget allows", func(t *testing.T) {
 		r := newSilentRig(t, []int{0, 1}, []int{1})
 		r.Node(0).Freeze()
@@ -83,11 +84,38 @@ func TestSilentNodeDoesNotHoldIdempotentCalls(t *testing.T) {
 	inBubble(t, "a call that outlasts the first connection", func(t *testing.T) {
 		r := newSilentRig(t, []int{0, 1}, []int{1})
 		r.Node(0).Freeze()
-		testkit.Must(t, (<-r.start(t, 60, mpreg.Idempotent(), mpreg.Timeout(65*time.Second))).Err)
+		testkit.Must(t, (<-r.start(t, 60, mpreg.Idempotent(), mpreg.Timeout(66*time.Second))).Err)
 		if runs := r.runs.Load(); runs != 1 {
 			t.Errorf("the function ran %d times, want once", runs)
 		}
 	})
+}
+
+// TestHedgeAvoidsSilentProvider has two nodes, so the second holds a call that it forwards to the first for 25 s. The
+// frozen node has just sent it data, and the client probes at once, so the client notices the silence first.
+func TestHedgeAvoidsSilentProvider(t *testing.T) {
+	for trial := range 5 {
+		inBubble(t, fmt.Sprint(trial), func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 2, mpregtest.Latency(time.Millisecond), mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+				return s.Register("f", func() {})
+			}))
+			client := c.ClientOf([]int{0, 1}).With(mpreg.Idempotent(), mpreg.Timeout(5*time.Second))
+			testkit.Must(t, client.Ready(t.Context()))
+			testkit.Pass(700 * time.Millisecond)
+			_, err := c.Node(0).Server().Client().With(mpreg.OnNode("node-1")).Call(t.Context(), "f")
+			testkit.Must(t, err)
+			c.Node(0).Freeze()
+			var calls sync.WaitGroup
+			for key := range 20 { // the second node would otherwise prefer itself
+				calls.Go(func() {
+					if _, err := client.With(mpreg.Key(fmt.Sprint(key))).Call(t.Context(), "f"); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			calls.Wait()
+		})
+	}
 }
 
 // TestPausedNodeKeepsItsCalls checks that a second attempt does no harm if the node was only paused.
@@ -159,7 +187,7 @@ func TestHedgeOfSilentNodeMayHaveRun(t *testing.T) {
 		r := newSilentRig(t, []int{0, 1}, []int{2})
 		r.Node(0).Freeze()
 		done := r.start(t, 30, mpreg.Idempotent())
-		testkit.Pass(5 * time.Second)
+		testkit.Pass(5500 * time.Millisecond)
 		r.Node(2).Kill()
 		r.Node(0).Thaw()
 		err := (<-done).Err

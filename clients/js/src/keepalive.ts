@@ -11,6 +11,8 @@ export interface Monitored {
   probe(): void;
   /** New calls should use another link. */
   unresponsive(): void;
+  /** Idempotent requests should be hedged. */
+  silent(): void;
   /** The size of what may be in transit without any visible progress, and delay the response to a probe. */
   bytesInTransit(): number;
   /** Whether the node accepts another connection. */
@@ -21,6 +23,8 @@ export interface Monitored {
 const maxTickInterval = 750;
 const ticksBeforeProbe = { expecting: 2, idle: 20 };
 const ticksUntilUnresponsive = 3; // after the probe: about 3 s of silence in all, as in the Go client
+// After the probe. Any sooner, another node might not have noticed the silence yet, and would forward a hedge to the silent node.
+const hedgeDelay = 3750;
 const idleTicks = 7; // at a time; about 5 s, which still reveals any stall that outlasts a node's default ping timeout
 const maxLateness = 500; // of the timer
 const stallThreshold = maxTickInterval + maxLateness;
@@ -123,6 +127,8 @@ export class Keepalive {
       this.#link.unresponsive();
     } else if (silence.ticks === silence.probedAt + this.#ticksUntilLost) {
       void this.#expire();
+    } else if (silence.ticks === silence.probedAt + Math.ceil(hedgeDelay / this.#interval)) {
+      this.#link.silent();
     }
   }
 

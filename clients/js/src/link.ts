@@ -289,10 +289,8 @@ export class Link {
       received: () => this.#received(),
       expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
-      unresponsive: () => {
-        this.retire(silent);
-        this.#reportSilence();
-      },
+      unresponsive: () => this.retire(silent),
+      silent: () => this.#reportSilence(),
       bytesInTransit: () => this.#bytesInTransit(),
       isReachable: () => this.#isReachable(),
       lost: () => this.close(silent),

@@ -1,13 +1,12 @@
 // An idempotent request on a silent link is sent again, and the first result counts.
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { connected, outcome, stopClock, twoNodes } from "./support.mjs";
+import { describe, test } from "node:test";
+import { connected, outcome, twoNodes } from "./support.mjs";
 
 /** Returns a client whose first node has gone silent. */
 async function silenced(t) {
-  stopClock(t);
   const [a, b] = await twoNodes(t);
-  const { cluster, peer } = await connected(t, [a, b], { keepalive: 6400 });
+  const { cluster, peer } = await connected(t, [a, b]);
   peer.silent = true;
   return { cluster, first: peer, b };
 }
@@ -89,4 +88,6 @@ const scenarios = {
   },
 };
 
-for (const [name, scenario] of Object.entries(scenarios)) test(name, scenario);
+describe("a silent node", { concurrency: true }, () => { // each scenario waits for seconds of silence
+  for (const [name, scenario] of Object.entries(scenarios)) test(name, scenario);
+});

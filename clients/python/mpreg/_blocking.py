@@ -143,7 +143,8 @@ class BlockingRequest(Graph):
         read_item = self._item_reader() if interrupt else None
         upload = self._upload(None)
         exchange = Exchange(self._message(), self._options, window, upload)
-        exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
+        if self._options.on_event is not None:
+            exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
         if window:
             exchange.on_item = functools.partial(inbox.put, _Kind.ITEM)
         cancel = self._client.submit(exchange, loop, functools.partial(inbox.put, _Kind.END))

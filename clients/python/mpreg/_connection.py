@@ -32,6 +32,9 @@ PROBE_INTERVAL = 0.75
 MAX_SILENT_PROBES = 3
 # Otherwise it checks at this interval, which still reveals any stall that outlasts a node's default ping timeout.
 IDLE_INTERVAL = 5.0
+# Idempotent requests are hedged this many seconds after the first ping without a response. Any sooner, another node
+# might not have noticed the silence yet, and would forward them to the silent node.
+HEDGE_DELAY = 3.75
 # If a check is this many seconds late, the loop was blocked or stopped, and the node may have dropped us.
 STALL = 0.5
 
@@ -304,6 +307,7 @@ class Connection:
             if probes > MAX_SILENT_PROBES:
                 # The link may just be slow, and then requests that wait for bandwidth gain nothing by moving.
                 self.leave(move_unwritten=websocket.holding)
+            if probes > MAX_SILENT_PROBES and (probes - 1) * self._interval >= HEDGE_DELAY:
                 self._report_silence()
 
     def _report_silence(self) -> None:

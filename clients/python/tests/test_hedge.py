@@ -1,12 +1,27 @@
 """An idempotent request on a silent connection is sent again, and the first result counts."""
 
 import asyncio
+from unittest import mock
 
 import mpreg
+from mpreg import _connection
 from tests.fakenode import PATIENCE, AsyncCase, echo, freezing, ignore
 
 
 class HedgeTest(AsyncCase):
+    def setUp(self):
+        super().setUp()
+        no_delay = mock.patch.object(_connection, "HEDGE_DELAY", 0)
+        no_delay.start()
+        self.addCleanup(no_delay.stop)
+
+    async def test_blocking_client(self):
+        a, b = self.node(freezing), self.node(echo)
+        with mpreg.BlockingCluster(a.url, b.url, ping_interval=0.05, ping_timeout=10 * PATIENCE) as cluster:
+            call = cluster.options(idempotent=True, timeout=PATIENCE).call
+            self.assertEqual(await asyncio.to_thread(call, "f", 1), 1)
+            a.awake.set()
+
     async def hedged(self, **options):
         """Returns a call that two nodes have received, and for each node its peer and the request."""
         a, b = self.node(freezing), self.node(ignore)
