@@ -10,7 +10,8 @@ import (
 // unknown nodes is still dialed, because it may be the only way to another group.
 
 const (
-	// maxSeedBurst is the most seeds that are dialed at once, unless the cluster turns out to be small or out of reach.
+	// maxSeedBurst is the most seeds that are dialed at once, unless the cluster turns out to be small or out of reach,
+	// or to have fewer members than seeds.
 	maxSeedBurst = maxMeshSize
 
 	// seedSampleSize is the number of seeds that are dialed first if there are more than maxSeedBurst.
@@ -63,7 +64,8 @@ func (m *Machine) deferredSeeds() (seeds []*seed) {
 	return seeds
 }
 
-// dialDeferredSeeds dials all deferred seeds once the sample is over, unless they are many and the cluster is large.
+// dialDeferredSeeds dials all deferred seeds once the sample is over, unless they are many and may all lead to members
+// of a large cluster.
 func (m *Machine) dialDeferredSeeds() {
 	if !slices.ContainsFunc(m.seeds, func(s *seed) bool { return s.deferred }) {
 		return
@@ -75,11 +77,35 @@ func (m *Machine) dialDeferredSeeds() {
 	for _, s := range m.seeds {
 		s.deferred = s.deferred && m.unexplored(s) // or every node would dial a member's address when that member goes
 	}
-	if seeds := m.deferredSeeds(); m.eager() || len(seeds) <= maxSeedBurst {
+	if seeds := m.deferredSeeds(); m.eager() || len(seeds) <= maxSeedBurst || m.exceedsMembers(len(seeds)) {
 		for _, s := range seeds {
 			m.dialSeed(s)
 		}
 	}
+}
+
+// exceedsMembers reports whether n deferred seeds outnumber the members that they could lead to. Some then lead to
+// another group or nowhere, and the first calls of a joining node may need that group. It is false once the node has
+// joined, or each departure would set off the remaining dials.
+func (m *Machine) exceedsMembers(n int) bool {
+	if m.now-m.sampledAt >= firstContactTimeout {
+		return false
+	}
+	urls, reached := make(map[string]bool), make(map[string]bool)
+	for _, s := range m.seeds {
+		urls[s.url] = true
+		reached[s.node] = true
+		if s.self {
+			reached[m.self.id] = true
+		}
+	}
+	for _, r := range m.view.sorted {
+		hasSeed := reached[r.id] || slices.ContainsFunc(r.urls, func(url string) bool { return urls[url] })
+		if r.live() && r.dialable() && !hasSeed {
+			n--
+		}
+	}
+	return n > 0
 }
 
 // dialOneDeferredSeed works through the seeds that dialDeferredSeeds leaves. Most are members that advertise other URLs.

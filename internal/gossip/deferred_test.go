@@ -111,3 +111,51 @@ func TestUnrecognizedSeedsAreDialedInTurn(t *testing.T) {
 		t.Errorf("%d seeds were dialed in the end, want 200", got)
 	}
 }
+
+func TestSeedsThatOutnumberMembersAreDialedAtOnce(t *testing.T) {
+	for name, seeds := range map[string][]string{
+		"advertised": slices.Concat(urlsOf("", ids(200)), urlsOf("other-", ids(30))),
+		"addresses":  urlsOf("ip-", ids(210)),
+	} {
+		l := withSeeds(seeds...)
+		l.joinThrough(ids(200))
+		if got := l.dialedSeeds(); slices.ContainsFunc(seeds[200:], func(url string) bool { return !slices.Contains(got, url) }) {
+			t.Errorf("%s: the %d seeds that were dialed lack some of the other group", name, len(got))
+		}
+	}
+}
+
+func TestLaterDeparturesDoNotHastenSeeds(t *testing.T) {
+	l := withSeeds(urlsOf("ip-", ids(200))...)
+	l.joinThrough(ids(200))
+	l.advance(3 * second)
+	l.deliver("n000", departuresOf(ids(200)[150:]...))
+	l.advance(second)
+	if got := len(l.dialedSeeds()); got > 16 {
+		t.Errorf("%d seeds were dialed, want at most 16", got)
+	}
+}
+
+func TestSampleWaitsForListedMembers(t *testing.T) {
+	l := withSeeds(urlsOf("", ids(200))...)
+	l.link("n000")
+	for _, d := range l.out.Dials {
+		l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.Linked, Node: "n000"})
+	}
+	unknown := wire.DigestEntry{Key: 1, Stamp: recordOf("", 1).Stamp, MetadataVersion: 1}
+	l.deliver("n000", &wire.Gossip{Digest: &wire.Digest{Buckets: 1<<64 - 1, Entries: []wire.DigestEntry{unknown}}})
+	l.advance(100 * millisecond)
+	if got := len(l.dialedSeeds()); got != 8 {
+		t.Errorf("%d seeds were dialed before the records arrived, want 8", got)
+	}
+}
+
+func TestSeedsAddedToLargeClusterAreNotSampled(t *testing.T) {
+	l := withSeeds(urlOf("n000"))
+	l.joinThrough(ids(200))
+	l.m.SetSeeds(l.now, urlsOf("ip-", ids(20)))
+	l.advance(10 * millisecond)
+	if got := len(l.dialedSeeds()); got > 2 { // the first seed, and one that a tick may pick at random
+		t.Errorf("%d seeds were dialed, want at most 2", got)
+	}
+}

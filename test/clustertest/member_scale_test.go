@@ -142,3 +142,22 @@ func TestNewcomerDownloadsFunctionsOfReplicasOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestFirstCallReachesGroupAmongManySeeds(t *testing.T) {
+	testkit.Large(t)
+	const nodes = 20 // the last is a group of its own
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
+			mpregtest.Config(func(i int, cfg *mpreg.Config) {
+				if i == nodes-1 {
+					cfg.Peers = nil
+				}
+			}))
+		testkit.Must(t, c.Node(nodes-1).Server().Register("separate", func() {}))
+		testkit.Pass(2 * time.Second)
+		s, _ := joinBySeeds(t, c, append(seedURLs("node", nodes), seedURLs("gone", 30)...))
+		testkit.Must(t, s.Ready(t.Context()))
+		_, err := s.Client().Call(t.Context(), "separate")
+		testkit.Must(t, err)
+	})
+}
