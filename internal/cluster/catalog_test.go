@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -37,6 +38,21 @@ func TestReplicasShareOffers(t *testing.T) {
 	p.change("b", &wire.Delta{Removed: []wire.OfferKey{{Name: withdrawn}}})
 	if shares("b") || len(p.ByID("a").offers.all().Functions) != 200 || len(p.Routes.Nodes(withdrawn, nil)) != 2 {
 		t.Error("b's withdrawal has not changed b alone")
+	}
+}
+
+func TestChangeThatFollowsMergeIsKept(t *testing.T) {
+	p := newSyntheticPeers(t)
+	p.join("a", emptyCatalog)
+	g := &wire.Gossip{Records: []wire.Record{peerRecord("a", 2)}}
+	for i, added := range [][]wire.Offer{serviceCatalog(0).Functions, {{Name: "last"}}} { // the first causes a merge
+		delta, err := wire.AppendDelta(nil, &wire.Delta{Added: added})
+		testkit.Must(t, err)
+		g.Changes = append(g.Changes, wire.Changes{ID: "a", Version: peerIncarnation + 1 + uint64(i), Deltas: []string{string(delta)}})
+	}
+	p.receive(g)
+	if got := len(p.ByID("a").offers.all().Functions); got != 201 {
+		t.Errorf("a has %d functions, want 201", got)
 	}
 }
 

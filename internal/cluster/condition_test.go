@@ -67,6 +67,19 @@ func TestCatalogChangeKeepsDirectory(t *testing.T) {
 	}
 }
 
+func TestRenamedNodeRebuildsDirectory(t *testing.T) {
+	p := newSyntheticPeers(t)
+	p.join("a", emptyCatalog)
+	p.table.lookUp()
+	restarted := p.arrival("a", emptyCatalog)
+	restarted.Records[0].Name = "renamed"
+	restarted.Records[0].Stamp.Incarnation++
+	p.receive(restarted)
+	if got := p.NodeName("a"); got != "renamed" {
+		t.Errorf("a has the name %q, want renamed", got)
+	}
+}
+
 func TestRestartedNodeMakesUpForPredecessor(t *testing.T) {
 	c := newTestCluster(t)
 	crashed := addMember(c, "crashed", gossip.Dead)

@@ -149,3 +149,34 @@ func TestSettledDeltasAreShared(t *testing.T) {
 		}
 	}
 }
+
+func TestSummaryOfAnEarlierRunIsDiscarded(t *testing.T) {
+	l := awaitingList(t)
+	restarted := recordOf("b", 1)
+	restarted.Stamp.Incarnation++
+	restarted.MetadataVersion-- // the versions of different runs are unrelated
+	l.deliver("x", &wire.Gossip{Records: []wire.Record{restarted}})
+	l.deliver("x", &wire.Gossip{Metadata: []wire.Metadata{replicaOf(t, "f", "a")}})
+	if got := l.member("b").MetadataVersion; got != 0 {
+		t.Errorf("b has the metadata version %d, want none", got)
+	}
+}
+
+func TestForgottenNodeReleasesItsList(t *testing.T) {
+	l := newFixture("self")
+	l.m.SetMaxMembers(3)
+	l.addPeers("x")
+	l.deliver("x", arrivalsOf("a"))
+	l.deliver("x", &wire.Gossip{Metadata: []wire.Metadata{replicaOf(t, "f", "a")}})
+	dead := recordOf("a", 1)
+	dead.Stamp.State = wire.Dead
+	l.deliver("x", &wire.Gossip{Records: []wire.Record{dead}})
+	for range 15 { // a is suspected first, and keeps its metadata when it dies
+		l.deliver("x", &wire.Gossip{Tick: &wire.Tick{Want: true}})
+		l.advance(second)
+	}
+	l.deliver("x", arrivalsOf("b"))
+	if got := l.m.Stats().Lists; got != 0 {
+		t.Errorf("the machine holds %d lists for the members %q, want 0", got, l.m.Members())
+	}
+}
