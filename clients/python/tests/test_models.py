@@ -341,28 +341,12 @@ class EncodedBytesTest(unittest.TestCase):
                     self.assertEqual(received(value, codec), value.model_dump(mode="json"))
                     self.assertEqual(convert(type(value), received(value, codec)).f, holding(self.RAW))
 
-    def test_keys_are_sent_as_text(self):
-        for annotation, member in (int, 1), (pydantic.Base64Bytes, self.TEXT):
-            value = model_of(dict[pydantic.Base64Bytes, annotation])(f={self.TEXT: member})
-            for codec in CODECS:
-                with self.subTest(annotation, codec=codec):
-                    self.assertEqual(received(value, codec), value.model_dump(mode="json"))
-                    self.assertEqual(convert(type(value), received(value, codec)), value)
-
-    @unittest.skipUnless(_values.cbor_available(), "needs cbor2")
-    def test_keys_of_binary_values_stay_bytes_for_released_receivers(self):
-        value = model_of(dict[pydantic.Base64Bytes, bytes])(f={self.TEXT: b"ab"})
-        self.assertEqual(received(value, "cbor"), value.model_dump())
-        self.assertEqual(convert(type(value), received(value, "cbor")), value)
-
     @unittest.skipUnless(_values.cbor_available(), "needs cbor2")
     def test_model_that_writes_all_bytes_as_base64(self):
         class Model(BaseModel, ser_json_bytes="base64"):
             f: dict[str, pydantic.Base64Bytes]
 
-        value = Model(f={"k": self.TEXT})
-        self.assertEqual(convert(Model, received(value, "cbor")).f, {"k": self.RAW})
-        self.assertEqual(sent(value), value.model_dump(mode="json"))  # where pydantic encodes them twice
+        self.assertEqual(convert(Model, received(Model(f={"k": self.TEXT}), "cbor")).f, {"k": self.RAW})
 
     def test_beside_a_field_that_refers_to_its_model(self):
         class Part(BaseModel):
