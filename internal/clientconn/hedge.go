@@ -15,6 +15,10 @@ import (
 // No error ends the other attempt, not even a function's own. The function may have failed because it needs the paused
 // node, or because the other attempt holds a lock.
 
+// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
+// which a second transfer would make twice as slow.
+const maxHedgeBytes = 64 << 10
+
 // attempt makes one attempt to execute a request on cl, and hedges it if cl goes silent.
 func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wire.Response, error) {
 	// Two attempts cannot share a stream, and another node cannot respond for this one.
@@ -62,8 +66,15 @@ type hedge struct {
 	mayHaveRun bool
 }
 
-// run sends the request on the link that follows silent.
+// run sends the request on the link that follows silent, unless it is too large.
 func (h *hedge) run(ctx context.Context, silent *clientLink) {
+	size := 0
+	for i := range h.request.Commands {
+		size += h.request.Commands[i].Size()
+	}
+	if size > maxHedgeBytes {
+		return
+	}
 	c := silent.conn
 	next, err := c.getLink(ctx, true)
 	if err != nil || silent.hasRecovered() {

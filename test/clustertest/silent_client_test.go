@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -142,6 +144,45 @@ func TestPausedNodeKeepsItsCalls(t *testing.T) {
 			if finished := r.finished.Load(); finished != 1 {
 				t.Errorf("the function finished %d times, want once", finished)
 			}
+		})
+	}
+}
+
+// TestRequestsThatAreNotHedged makes idempotent requests that must wait for their paused node.
+func TestRequestsThatAreNotHedged(t *testing.T) {
+	for name, request := range map[string]func(context.Context, *mpreg.Client) error{
+		"large": func(ctx context.Context, c *mpreg.Client) error {
+			_, err := c.Call(ctx, "echo", strings.Repeat("x", 100_000))
+			return err
+		},
+		"about the node": func(ctx context.Context, c *mpreg.Client) error {
+			_, err := c.Call(ctx, "mpreg.status")
+			return err
+		},
+		"stream": func(ctx context.Context, c *mpreg.Client) error {
+			for _, err := range c.Stream(ctx, "items") {
+				return err
+			}
+			return errors.New("no items")
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newSilentRig(t, []int{0, 1}, nil)
+			var streams atomic.Int32
+			r.Node(1).Server().MustRegister("items", func() iter.Seq2[int, error] {
+				streams.Add(1)
+				return func(yield func(int, error) bool) { yield(1, nil) }
+			})
+			r.WaitConverged()
+			r.Node(0).Freeze()
+			done := make(chan error, 1)
+			go func() { done <- request(t.Context(), r.client.With(mpreg.Idempotent())) }()
+			testkit.Pass(5500 * time.Millisecond)
+			if len(done) > 0 || streams.Load() > 0 {
+				t.Error("the request was also sent to another node")
+			}
+			r.Node(0).Thaw()
+			testkit.Must(t, <-done)
 		})
 	}
 }

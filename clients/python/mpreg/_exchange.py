@@ -35,6 +35,8 @@ CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection sugges
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
+# A node of release 7187a29 or earlier is silent during a slow upload, which a second transfer would make twice as slow.
+MAX_HEDGE_BYTES = 64 << 10
 
 _STREAM_FIELDS: Message = {"stream": True, "window": WINDOW, "window_bytes": WINDOW_BYTES}
 
@@ -236,6 +238,8 @@ class Exchange:
     async def _hedge(self, silent: Connection, first: Pending, source: Pool | Pinned) -> Message | None:
         """Returns the response to a second attempt, or None if none was made."""
         try:
+            if len(self._encode(first.u, silent)) > MAX_HEDGE_BYTES:  # a queued request has no size yet
+                return None
             connection = source.usable() or await source.acquire(self._deadline, False)
             if connection is silent or silent.recovered:
                 return None

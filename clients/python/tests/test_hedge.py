@@ -85,6 +85,16 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await charge, "once")
         self.assertEqual([message["cmds"][0]["fun"] for message in b.received()], ["f"])
 
+    async def test_large_request_only_waits(self):
+        a, b = self.node(freezing), self.node(echo)
+        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE).options(idempotent=True)
+        large = asyncio.create_task(cluster.call("large", "x" * 100_000))
+        peer, request = await a.next()
+        self.assertEqual(await cluster.call("f", 1), 1)
+        peer.respond(request, {"large": "once"})
+        self.assertEqual(await large, "once")
+        self.assertEqual([message["cmds"][0]["fun"] for message in b.received()], ["f"])
+
     async def reject(self, peer, request, executed):
         """Fails a request, and returns when the client has handled that."""
         peer.fail(request, mpreg.UNAVAILABLE, executed=executed, command="f")
