@@ -222,3 +222,34 @@ func TestPauseKeepsCallsOfDrainingNode(t *testing.T) {
 		testkit.Must(r.t, (<-stopped).Err)
 	})
 }
+
+// TestRepeatedCutsAreNotJams cuts a path twice within a minute. No new connection works meanwhile, so none was stuck.
+func TestRepeatedCutsAreNotJams(t *testing.T) {
+	stuckTrials(t, "both ways", 3, func(r *stuckRig) {
+		for range 2 {
+			cutBothWays(r.Cluster, 0, 1)
+			testkit.Must(r.t, r.call(0, 0, 15*time.Second))
+			r.Heal()
+			testkit.Pass(10 * time.Second)
+			if !r.isDirect() {
+				r.t.Error("calls use a relay after the cut has ended")
+			}
+		}
+	})
+}
+
+// TestReplacedConnectionKeepsLongCall lets credentials expire during a call. Its connection then carries no heartbeats.
+func TestReplacedConnectionKeepsLongCall(t *testing.T) {
+	authenticate := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
+		return mpreg.Identity{Node: true, Expires: time.Now().Add(20 * time.Second)}, nil
+	}
+	inBubble(t, "expiry", func(t *testing.T) {
+		r := &stuckRig{t: t}
+		r.Cluster = mpregtest.NewCluster(t, 3, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+			return []mpreg.ServerOption{mpreg.WithAuthenticator(authenticate), mpreg.WithToken("node")}
+		}))
+		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+		r.WaitConverged()
+		testkit.Must(t, r.call(35*time.Second, 0, 36*time.Second))
+	})
+}

@@ -76,6 +76,18 @@ const scenarios = {
     assert.deepEqual(await outcome(call), [1001, "maybe"]);
   },
 
+  async "a call with events only waits"(t) {
+    const { cluster, first, b } = await silenced(t);
+    const idempotent = cluster.with({ idempotent: true });
+    const watched = idempotent.with({ onEvent() {} }).call("watched");
+    const request = await first.next();
+    const call = idempotent.call("f");
+    const second = await b.next();
+    assert.equal((await second.answer(1)).cmds[0].fun, "f");
+    first.succeed(request, "once");
+    assert.deepEqual([await call, await watched, second.values], [1, "once", []]);
+  },
+
   async "other calls only wait"(t) {
     const { cluster, first, b } = await silenced(t);
     const charge = cluster.call("charge");

@@ -85,6 +85,26 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await charge, "once")
         self.assertEqual([message["cmds"][0]["fun"] for message in b.received()], ["f"])
 
+    async def test_node_recovers_before_the_next_connection_opens(self):
+        node = self.node(ignore)
+        cluster = self.cluster(node, ping_interval=0.05, ping_timeout=10 * PATIENCE)
+        call = asyncio.create_task(cluster.options(idempotent=True).call("f"))
+        peer, request = await node.next()
+        other = asyncio.create_task(cluster.call("other"))
+        _, other_request = await node.next()
+        node.awake.clear()
+        while len(node.peers) < 2:  # noqa: ASYNC110 - a frozen node signals nothing
+            await asyncio.sleep(0.01)
+        peer.respond(other_request, {"other": 1})
+        await other
+        node.handler = echo
+        node.awake.set()
+        for _ in range(2):  # a hedge may follow the first of these
+            await cluster.call("later")
+        peer.respond(request, {"f": "once"})
+        self.assertEqual(await call, "once")
+        self.assertEqual(len(node.received()), 4)
+
     async def test_large_request_only_waits(self):
         a, b = self.node(freezing), self.node(echo)
         cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE).options(idempotent=True)
