@@ -20,8 +20,6 @@ func (c *Cluster) markSilent(id string, fx *effects) {
 		return
 	}
 	m.gossipLink = nil
-	m.silentAgain = time.Since(m.silentAt) < repeatedPauseWindow
-	m.silentAt = time.Now()
 	for _, l := range m.links {
 		l.silent = true
 		l.Peer.MarkSilent()

@@ -109,6 +109,24 @@ func TestStuckConnectionMovesIdempotentCalls(t *testing.T) {
 	}
 }
 
+// TestShortCutKeepsLongCalls heals a cut before the calls on it are retried, which would make them start over.
+func TestShortCutKeepsLongCalls(t *testing.T) {
+	for name, cut := range map[string]func(*mpregtest.Cluster){
+		"both ways": func(c *mpregtest.Cluster) { cutBothWays(c, 0, 1) },
+		"requests":  func(c *mpregtest.Cluster) { c.Cut(0, 1) },
+		"responses": func(c *mpregtest.Cluster) { c.Cut(1, 0) },
+	} {
+		stuckTrials(t, name, 3, func(r *stuckRig) {
+			done := testkit.Later(func() (struct{}, error) { return struct{}{}, r.call(30*time.Second, 0, 31*time.Second) })
+			testkit.Pass(10 * time.Second)
+			cut(r.Cluster)
+			testkit.Pass(6 * time.Second)
+			r.Heal()
+			testkit.Must(r.t, (<-done).Err)
+		})
+	}
+}
+
 // TestLateResponseDoesNotReviveCutConnection lets a response pass a connection whose other direction is cut.
 func TestLateResponseDoesNotReviveCutConnection(t *testing.T) {
 	stuckTrials(t, "requests cut", 3, func(r *stuckRig) {
