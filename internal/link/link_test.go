@@ -390,6 +390,9 @@ func TestProbeStartsNoTimeout(t *testing.T) {
 		if err := server.Err(); err != nil || !server.LastReceived().Equal(time.Now()) {
 			t.Errorf("the link ended with %v, and last received data %v ago", err, time.Since(server.LastReceived()))
 		}
+		if pongs := server.Pongs(); pongs != 1 {
+			t.Errorf("%d pongs have arrived, want 1", pongs)
+		}
 		_ = peer.Close()
 		<-reading
 	})
