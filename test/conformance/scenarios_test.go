@@ -79,6 +79,7 @@ var scenarios = []scenario{
 	{"values/signature", signature, "`mpreg.describe` has the types of a function's parameters."},
 	{"values/keywords", keywords, "Keyword arguments arrive, alone or after positional ones."},
 	{"values/named", namedParameters, "Named parameters take keywords, also after positional arguments."},
+	{"values/exact-call", exactCall, "A function of `mpreggen -exact` takes hidden fields, and returns the argument that it has changed."},
 	{"values/protobuf", binaryMessages, "Messages in the binary codec arrive, and `Field`, `Each` and `Put` work on them."},
 	{"values/indefinite", indefiniteLengths, "CBOR with indefinite lengths arrives like any other."},
 	{"values/misplaced-option", misplacedOption, "A call option among the arguments is `invalid_argument`, not executed."},
@@ -220,6 +221,7 @@ var exclusions = []exclusion{
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript", worker, pythonWorker, javascriptWorker},
 		"Only Go types have marshal methods.",
 	},
+	{[]string{"values/exact-call"}, []string{worker, pythonWorker, javascriptWorker}, "The generator writes Go code."},
 	{[]string{"values/mixed"}, []string{worker, pythonWorker, javascriptWorker}, "The result is a Go type with marshal methods."},
 	{
 		[]string{"values/own-types", "values/nil", "graph/http-status"},

@@ -8,6 +8,7 @@ import (
 )
 
 //go:generate go tool mpreggen Accounts Bank
+//mpreggen:accept Accounts.Save Sample.hidden
 
 // A Repository stores records by ID.
 type Repository[T any] interface {

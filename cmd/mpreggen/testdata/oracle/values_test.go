@@ -1,0 +1,172 @@
+package oracle
+
+import (
+	"fmt"
+	"math/big"
+	"math/rand/v2"
+	"net/netip"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+)
+
+// opaque returns a random value of a type whose fields are not accessible, or nil for other types.
+func opaque(r *rand.Rand, t reflect.Type) any {
+	switch t {
+	case reflect.TypeFor[Time]():
+		return time.Unix(0, r.Int64()).UTC()
+	case reflect.TypeFor[BigInt]():
+		return *new(big.Int).Lsh(big.NewInt(r.Int64()), 40)
+	case reflect.TypeFor[URL]():
+		return url.URL{Scheme: "https", User: url.UserPassword("ada", fmt.Sprint(r.Int())), Host: "example.com"}
+	case reflect.TypeFor[Addr]():
+		return netip.AddrFrom4([4]byte{10, 0, 0, byte(r.Int())})
+	}
+	return nil
+}
+
+// parts returns the fields of a struct other than locks, or the elements of a list.
+func parts(v reflect.Value) (list []reflect.Value) {
+	if v.Kind() != reflect.Struct {
+		for i := range v.Len() {
+			list = append(list, v.Index(i))
+		}
+		return list
+	}
+	for f, value := range v.Fields() {
+		if f.Type != reflect.TypeFor[Mutex]() {
+			list = append(list, value)
+		}
+	}
+	return list
+}
+
+func sortedKeys(v reflect.Value) []reflect.Value {
+	text := func(key reflect.Value) string { return fmt.Sprintf("%#v", key) }
+	return slices.SortedFunc(v.Seq(), func(a, b reflect.Value) int { return strings.Compare(text(a), text(b)) })
+}
+
+func random(r *rand.Rand, t reflect.Type, depth int) reflect.Value {
+	v := reflect.New(t).Elem()
+	fill(r, v, depth)
+	return v
+}
+
+// fill assigns a random value to v.
+func fill(r *rand.Rand, v reflect.Value, depth int) {
+	t := v.Type()
+	if v.CanSet() && (depth <= 0 || r.IntN(5) == 0) {
+		v.SetZero()
+		return
+	}
+	if x := opaque(r, t); x != nil {
+		v.Set(reflect.ValueOf(x))
+		return
+	}
+	switch kind := t.Kind(); {
+	case kind == reflect.Bool:
+		v.SetBool(true)
+	case kind == reflect.String:
+		v.SetString([]string{"a", "*", "ü.<b>", "1"}[r.IntN(4)])
+	case v.CanInt():
+		v.SetInt(int64(r.Uint64()) >> (64 - t.Bits()))
+	case v.CanUint():
+		v.SetUint(r.Uint64() >> (64 - t.Bits()))
+	case v.CanFloat():
+		v.SetFloat([]float64{1, -0.1, 1e30}[r.IntN(3)])
+	case kind == reflect.Interface:
+		v.Set(reflect.ValueOf([]any{false, "", int64(1), 1.0, []any{nil, 0.5}, map[string]any{"a": []any{}}}[r.IntN(6)]))
+	case kind == reflect.Pointer:
+		v.Set(random(r, t.Elem(), depth-1).Addr())
+	case kind == reflect.Map:
+		v.Set(reflect.MakeMap(t))
+		for range r.IntN(3) {
+			v.SetMapIndex(random(r, t.Key(), 2), random(r, t.Elem(), depth-1))
+		}
+	default:
+		if kind == reflect.Slice {
+			n := r.IntN(3)
+			v.Set(reflect.MakeSlice(t, n, n))
+		}
+		for _, part := range parts(v) {
+			fill(r, part, depth-1)
+		}
+	}
+}
+
+// edit leaves v alone, assigns it, or edits its parts.
+func edit(r *rand.Rand, v reflect.Value) {
+	switch choice := r.IntN(8); {
+	case choice == 0:
+		return
+	case choice == 1 && v.CanSet(), opaque(r, v.Type()) != nil:
+		fill(r, v, 3)
+		return
+	}
+	switch v.Kind() {
+	case reflect.Pointer:
+		if !v.IsNil() {
+			edit(r, v.Elem())
+		}
+	case reflect.Interface:
+		if kind := v.Elem().Kind(); kind == reflect.Map || kind == reflect.Slice {
+			edit(r, v.Elem())
+		}
+	case reflect.Map:
+		editEntries(r, v)
+	case reflect.Struct, reflect.Slice, reflect.Array:
+		for _, part := range parts(v) {
+			edit(r, part)
+		}
+	default:
+		fill(r, v, 1)
+	}
+}
+
+func editEntries(r *rand.Rand, v reflect.Value) {
+	if v.IsNil() {
+		return
+	}
+	key := random(r, v.Type().Key(), 2)
+	isNew := !v.MapIndex(key).IsValid()
+	for _, key := range sortedKeys(v) {
+		if r.IntN(4) == 0 {
+			v.SetMapIndex(key, reflect.Value{})
+			continue
+		}
+		elem := reflect.New(v.Type().Elem()).Elem()
+		elem.Set(v.MapIndex(key))
+		edit(r, elem)
+		v.SetMapIndex(key, elem)
+	}
+	if isNew && r.IntN(2) == 0 {
+		v.SetMapIndex(key, random(r, v.Type().Elem(), 2))
+	}
+}
+
+// references returns the pointers, slices and maps within v, which a caller might hold during a call.
+func references(v reflect.Value) (held []any) {
+	if !v.IsValid() || opaque(rand.New(new(rand.PCG)), v.Type()) != nil {
+		return nil
+	}
+	var inner []reflect.Value
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		inner = append(inner, v.Elem())
+	case reflect.Map:
+		for _, key := range sortedKeys(v) {
+			inner = append(inner, v.MapIndex(key))
+		}
+	case reflect.Struct, reflect.Slice, reflect.Array:
+		inner = parts(v)
+	}
+	if kind := v.Kind(); kind == reflect.Pointer || kind == reflect.Slice || kind == reflect.Map {
+		held = append(held, v.Interface())
+	}
+	for _, part := range inner {
+		held = append(held, references(part)...)
+	}
+	return held
+}
