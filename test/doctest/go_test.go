@@ -35,6 +35,9 @@ func TestGo(t *testing.T) {
 			if slices.Contains(programPages, d.name) && programHeader.MatchString(block) {
 				continue // TestPrograms runs it
 			}
+			if d.name == firstServicesPage && fileHeader.MatchString(block) {
+				continue // TestFirstServices runs it
+			}
 			if !strings.Contains(strings.Join(examples, ""), bare(block)) {
 				t.Errorf("%s shows code that no example runs:\n%s", d.name, block)
 			}

@@ -34,21 +34,11 @@ func TestPrograms(t *testing.T) {
 // createModule creates the quick start's module next to a clone, enters it, and builds the programs of pages.
 func createModule(t *testing.T, pages document) {
 	t.Helper()
-	sums := read(t, "go.sum").text
-	parent := besideClone(t)
 	steps := pages.section(t, "Quick start").blocks("sh")
 	if len(steps) != 2 || steps[1] != "go mod tidy\ngo run ./server" {
 		t.Fatalf("want one block that creates the module and one that starts the server, got %q", steps)
 	}
-
-	// The clone is a symbolic link, so its ".." is not parent. A sibling directory stands in for it.
-	t.Chdir(parent)
-	run(t, "sh", "-ec", "mkdir sibling; cd sibling; "+steps[0])
-	t.Chdir("hello")
-	// go mod tidy would download the test dependencies of imported packages. This works offline.
-	testkit.Must(t, os.WriteFile("go.sum", []byte(sums), 0o600))
-	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod")
-	bypassSymlink(t)
+	enterModule(t, steps[0], "hello")
 	for _, block := range pages.blocks("go") {
 		if match := programHeader.FindStringSubmatch(block); match != nil {
 			testkit.Must(t, os.MkdirAll(filepath.Dir(match[1]), 0o700))
@@ -56,6 +46,21 @@ func createModule(t *testing.T, pages document) {
 		}
 	}
 	run(t, "go", "build", "-ldflags=-s", "-o", "bin/", "./...")
+}
+
+// enterModule runs the commands that create the module name next to a clone, and enters it.
+func enterModule(t *testing.T, commands, name string) {
+	t.Helper()
+	sums := read(t, "go.sum").text
+
+	// The clone is a symbolic link, so its ".." is not the directory that holds it. A sibling directory stands in for it.
+	t.Chdir(besideClone(t))
+	run(t, "sh", "-ec", "mkdir sibling; cd sibling; "+commands)
+	t.Chdir(name)
+	// go mod tidy would download the test dependencies of imported packages. This works offline.
+	testkit.Must(t, os.WriteFile("go.sum", []byte(sums), 0o600))
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod")
+	bypassSymlink(t)
 }
 
 // built replaces go run, which does not forward signals, with the programs that createModule has built.
