@@ -34,11 +34,17 @@ func (l *fixture) dialedSeeds() (urls []string) {
 	return urls
 }
 
-// joinThrough ends the first dials with a link to the first of nodes, which lists the others.
+// joinThrough ends the first dials, each at the node that its URL names. The first of nodes then lists the others.
 func (l *fixture) joinThrough(nodes []string) {
 	l.link(nodes[0])
 	for _, d := range l.out.Dials {
-		l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.Linked, Node: nodes[0]})
+		result := gossip.DialResult{Outcome: gossip.Refused}
+		for _, id := range nodes {
+			if d.Seed == urlOf(id) || d.Seed == urlOf("ip-"+id) {
+				result = gossip.DialResult{Outcome: gossip.Linked, Node: id}
+			}
+		}
+		l.m.DialDone(l.now, d, result)
 	}
 	l.advance(20 * millisecond)
 	g := arrivalsOf(nodes...)
@@ -70,13 +76,13 @@ func TestAllSeedsAreDialedIfSampleFails(t *testing.T) {
 			for _, d := range l.out.Dials {
 				l.m.DialDone(l.now, d, gossip.DialResult{Outcome: gossip.Refused})
 			}
-			l.advance(5 * millisecond)
+			l.advance(time.Microsecond)
 		},
 		"unanswered":    func(l *fixture) { l.advance(250 * millisecond) },
 		"small cluster": func(l *fixture) { l.joinThrough([]string{"x", "y"}) },
 		"silent peer": func(l *fixture) {
 			l.link("x")
-			l.advance(second + 5*millisecond)
+			l.advance(250 * millisecond)
 		},
 	} {
 		l := withSeeds(urlsOf("", ids(200))...)
@@ -112,16 +118,62 @@ func TestUnrecognizedSeedsAreDialedInTurn(t *testing.T) {
 	}
 }
 
-func TestSeedsThatOutnumberMembersAreDialedAtOnce(t *testing.T) {
+func TestSeedsThatDoNotMatchMembersAreDialedAtOnce(t *testing.T) {
 	for name, seeds := range map[string][]string{
-		"advertised": slices.Concat(urlsOf("", ids(200)), urlsOf("other-", ids(30))),
-		"addresses":  urlsOf("ip-", ids(210)),
+		"advertised":      slices.Concat(urlsOf("", ids(200)), urlsOf("other-", ids(30))),
+		"more addresses":  urlsOf("ip-", ids(210)),
+		"fewer addresses": urlsOf("ip-", ids(210)[100:]),
 	} {
 		l := withSeeds(seeds...)
 		l.joinThrough(ids(200))
-		if got := l.dialedSeeds(); slices.ContainsFunc(seeds[200:], func(url string) bool { return !slices.Contains(got, url) }) {
+		got := l.dialedSeeds()
+		if slices.ContainsFunc(seeds[len(seeds)-10:], func(url string) bool { return !slices.Contains(got, url) }) {
 			t.Errorf("%s: the %d seeds that were dialed lack some of the other group", name, len(got))
 		}
+	}
+}
+
+func TestStopDeferringSeeds(t *testing.T) {
+	seeds := urlsOf("ip-", ids(200))
+	for name, before := range map[string]func(*fixture){
+		"before the lookup": func(*fixture) {},
+		"during the sample": func(l *fixture) { l.m.SetSeeds(l.now, seeds) },
+		"after joining": func(l *fixture) {
+			l.m.SetSeeds(l.now, seeds)
+			l.advance(time.Microsecond)
+			l.joinThrough(ids(200))
+		},
+	} {
+		l := newFixture("self")
+		before(l)
+		l.m.StopDeferringSeeds(l.now)
+		l.m.SetSeeds(l.now, seeds)
+		l.advance(time.Microsecond)
+		if got := len(l.dialedSeeds()); got != 200 {
+			t.Errorf("%s: %d seeds were dialed, want 200", name, got)
+		}
+	}
+}
+
+func TestDeferredSeedsGetTheTimeThatTheyHaveLost(t *testing.T) {
+	for delay, want := range map[time.Duration]time.Duration{0: 30 * millisecond, second: 250 * millisecond} {
+		l := withSeeds(urlsOf("ip-", ids(200))...)
+		l.joinThrough(ids(200)) // takes 30 ms
+		l.advance(delay)
+		l.m.StopDeferringSeeds(l.now)
+		if !l.m.AwaitsSeeds(l.now+want-millisecond) || l.m.AwaitsSeeds(l.now+want+millisecond) {
+			t.Errorf("%v after joining: seeds that hang are not awaited for %v", delay, want)
+		}
+	}
+}
+
+func TestIsolatedNodeDialsDeferredSeeds(t *testing.T) {
+	l := withSeeds(urlsOf("ip-", ids(200))...)
+	l.joinThrough(ids(200))
+	l.m.LinkDown(l.now, "n000", gossip.Lost)
+	l.advance(2 * second)
+	if got := len(l.dialedSeeds()); got != 200 {
+		t.Errorf("%d seeds were dialed, want 200", got)
 	}
 }
 

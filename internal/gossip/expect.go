@@ -16,7 +16,7 @@ const (
 // ExpectsMetadata reports whether the view is known to lack metadata that should arrive soon. An isolated node
 // expects none, except from nodes that it has yet to try.
 func (m *Machine) ExpectsMetadata(now time.Duration) bool {
-	untried := func(s *seed) bool { return !s.tried && now-s.added < firstContactTimeout && m.unexplored(s) }
+	untried := func(s *seed) bool { return now-s.added < firstContactTimeout && m.untried(s) }
 	unknown := func(l *link) bool {
 		// No node waits for a leaving one to learn of it, so that one may have missed joins before this link.
 		return now-l.upSince < firstContactTimeout && (m.view.byID[l.id] == nil || m.leaving() && !l.compared)
@@ -26,7 +26,7 @@ func (m *Machine) ExpectsMetadata(now time.Duration) bool {
 		return r.lacksMetadata() && !overdue
 	}
 	switch {
-	case m.eager() && slices.ContainsFunc(m.seeds, untried), m.firstExchangeIsOpen(now):
+	case m.eager() && slices.ContainsFunc(m.seeds, untried), m.AwaitsSeeds(now), m.firstExchangeIsOpen(now):
 		return true
 	case len(m.links.sorted) == 0:
 		return m.leaving() && m.ExpectsLinks(now)

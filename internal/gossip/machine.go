@@ -25,8 +25,8 @@ type Machine struct {
 	self       *record
 	links      links
 	seeds      []*seed
-	sampledAt  time.Duration // when seeds were last deferred
-	knownSeeds pacer         // of their redials
+	sample     seedSample
+	knownSeeds pacer // of their redials
 	lost       lostNodes
 	load       uint64
 

@@ -81,6 +81,8 @@ func (m *Machine) startPull(r *record, from *link) {
 	case r.pull.state != pullNone:
 	case from.wantedLocally || from.wantedByPeer || from.id == r.id:
 		m.sendPull(r, from, true)
+	case m.now < m.sample.pullsUntil: // a random sample of many seeds spreads the load by itself
+		m.sendPull(r, from, true)
 	default: // a peer that is only a seed would serve every joining node
 		m.queuePull(r)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -85,7 +87,7 @@ func TestDeadSeedsDoNotHoldUpJoin(t *testing.T) {
 func TestNewcomerMergesGroupsAmongManySeeds(t *testing.T) {
 	testkit.Large(t)
 	const nodes = 40 // the last is a group of its own
-	for prefix, wait := range map[string]time.Duration{"node": time.Second, "ip": 20 * time.Second} {
+	for _, prefix := range []string{"node", "ip"} {
 		t.Run(prefix, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(),
@@ -97,7 +99,7 @@ func TestNewcomerMergesGroupsAmongManySeeds(t *testing.T) {
 				testkit.Pass(2 * time.Second)
 				wantAlive(t, c.Node(0).Server(), nodes-1)
 				joinBySeeds(t, c, seedURLs(prefix, nodes))
-				testkit.Pass(wait)
+				testkit.Pass(time.Second)
 				if c.Node(nodes-1).Server().Status().Members.Alive == 1 {
 					t.Error("the newcomer has not reached the separate group")
 				}
@@ -143,21 +145,102 @@ func TestNewcomerDownloadsFunctionsOfReplicasOnce(t *testing.T) {
 	}
 }
 
-func TestFirstCallReachesGroupAmongManySeeds(t *testing.T) {
+// groupedNodes is the size of the clusters of newGroups.
+const groupedNodes = 20
+
+// newGroups returns a cluster whose last few nodes have no seeds, so that each is a group of its own. Every node provides
+// the function all at a shard of its own, and the last one also provides the function last.
+func newGroups(t *testing.T, standalone int) *mpregtest.Cluster {
+	t.Helper()
+	c := mpregtest.NewCluster(t, groupedNodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
+		mpregtest.Config(func(i int, cfg *mpreg.Config) {
+			cfg.Resources = []string{fmt.Sprint("shard=", i)}
+			if i >= groupedNodes-standalone {
+				cfg.Peers = nil
+			}
+		}),
+		mpregtest.Setup(func(i int, s *mpreg.Server) error { return s.Register("all", func() int { return i }) }))
+	testkit.Must(t, c.Node(groupedNodes-1).Server().Register("last", func() {}))
+	testkit.Pass(2 * time.Second)
+	return c
+}
+
+// TestFirstCallsAmongManySeeds calls before, during and after the sample. A join takes 12 ms, and relayed calls and
+// dials add to that, but no call may wait for one of gossip's timers.
+func TestFirstCallsAmongManySeeds(t *testing.T) {
 	testkit.Large(t)
-	const nodes = 20 // the last is a group of its own
-	synctest.Test(t, func(t *testing.T) {
-		c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
-			mpregtest.Config(func(i int, cfg *mpreg.Config) {
-				if i == nodes-1 {
-					cfg.Peers = nil
+	names := seedURLs("node", groupedNodes)
+	addresses := seedURLs("ip", groupedNodes)
+	for name, tt := range map[string]struct {
+		seeds      []string
+		standalone int
+	}{
+		"one cluster":                  {names, 0},
+		"one cluster by address":       {addresses, 0},
+		"separate group":               {names, 1},
+		"group that matches the count": {addresses[1:], 1},
+		"standalone seeds":             {names, groupedNodes - 1},
+		"seeds that are gone":          {append(seedURLs("gone", 30), names...), 1},
+		"seeds that hang":              {append(seedURLs("hang", 300), names...), 1},
+	} {
+		for _, delay := range []time.Duration{0, 6 * time.Millisecond, 15 * time.Millisecond, 500 * time.Millisecond} {
+			inBubble(t, fmt.Sprint(name, " after ", delay), func(t *testing.T) {
+				s, _ := joinBySeeds(t, newGroups(t, tt.standalone), tt.seeds)
+				testkit.Must(t, s.Ready(t.Context()))
+				testkit.Pass(delay)
+				_, err := s.Client().With(mpreg.Timeout(50*time.Millisecond)).Call(t.Context(), "last")
+				testkit.Must(t, err)
+			})
+		}
+	}
+}
+
+// TestFirstFanOutsIncludeDeferredSeeds hides a group among as many addresses as the large group has members.
+func TestFirstFanOutsIncludeDeferredSeeds(t *testing.T) {
+	testkit.Large(t)
+	for name, count := range map[string]func(*testing.T, *mpreg.Client) int{
+		"CallAll": func(t *testing.T, c *mpreg.Client) (replies int) {
+			for _, err := range c.CallAll(t.Context(), "all") {
+				testkit.Must(t, err)
+				replies++
+			}
+			return replies
+		},
+		"wildcard": func(t *testing.T, c *mpreg.Client) int {
+			r := mpreg.NewRequest()
+			shards := r.Add("all").AtEach("shard=*")
+			response, err := c.Do(t.Context(), r)
+			testkit.Must(t, err)
+			results, err := mpreg.Get[[]int](response, shards)
+			testkit.Must(t, err)
+			return len(results)
+		},
+	} {
+		for trial := range 3 { // the sample may include the separate group
+			inBubble(t, fmt.Sprint(name, " ", trial), func(t *testing.T) {
+				s, _ := joinBySeeds(t, newGroups(t, 1), seedURLs("ip", groupedNodes)[1:])
+				testkit.Pass(500 * time.Millisecond)
+				if got := count(t, s.Client()); got != groupedNodes {
+					t.Errorf("%d nodes have replied, want %d", got, groupedNodes)
 				}
-			}))
-		testkit.Must(t, c.Node(nodes-1).Server().Register("separate", func() {}))
-		testkit.Pass(2 * time.Second)
-		s, _ := joinBySeeds(t, c, append(seedURLs("node", nodes), seedURLs("gone", 30)...))
-		testkit.Must(t, s.Ready(t.Context()))
-		_, err := s.Client().Call(t.Context(), "separate")
-		testkit.Must(t, err)
+			})
+		}
+	}
+}
+
+func TestNodesThatStartTogetherAreSoonReady(t *testing.T) {
+	testkit.Large(t)
+	const nodes = 40
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
+			mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Peers = seedURLs("node", nodes) }))
+		testkit.Pass(90 * time.Millisecond)
+		for _, node := range c.Nodes() {
+			probe := httptest.NewRecorder()
+			node.Server().ServeReady(probe, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/readyz", nil))
+			if probe.Code != http.StatusOK {
+				t.Errorf("%s is not ready: %s", node.Name(), probe.Body)
+			}
+		}
 	})
 }
