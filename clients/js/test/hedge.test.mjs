@@ -3,8 +3,15 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { connected, outcome, twoNodes } from "./support.mjs";
 
+/** Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes. */
+function hastenKeepalive(t) {
+  const start = setTimeout;
+  t.mock.method(globalThis, "setTimeout", (callback, delay, ...rest) => start(callback, delay === 750 ? 25 : delay, ...rest));
+}
+
 /** Returns a client whose first node has gone silent. */
 async function silenced(t) {
+  hastenKeepalive(t);
   const [a, b] = await twoNodes(t);
   const { cluster, peer } = await connected(t, [a, b]);
   peer.silent = true;
@@ -100,6 +107,6 @@ const scenarios = {
   },
 };
 
-describe("a silent node", { concurrency: true }, () => { // each scenario waits for seconds of silence
+describe("a silent node", () => {
   for (const [name, scenario] of Object.entries(scenarios)) test(name, scenario);
 });
