@@ -17,14 +17,21 @@ const (
 // every link gets stuck at its first large message, and holds all calls for seconds. A relay takes another path.
 type jams struct {
 	last   time.Time   // when a link last got stuck, or calls returned to the links; guarded by memberTable.mu
+	began  bool        // calls have preferred a relay before; guarded by memberTable.mu
 	active atomic.Bool // calls prefer a relay; they read it without the lock
 }
 
-// add records a stuck link, and reports whether calls begin to prefer a relay.
-func (j *jams) add() (began bool) {
+// add records a stuck link, and reports whether calls prefer a relay for the first time.
+func (j *jams) add() (first bool) {
 	repeated := time.Since(j.last) < jamWindow
 	j.last = time.Now()
-	return repeated && !j.active.Swap(true)
+	if !repeated {
+		return false
+	}
+	j.active.Store(true)
+	first = !j.began
+	j.began = true
+	return first
 }
 
 // expire lets calls use the member's links again after jamPeriod. If the fault lasts, one stuck link then suffices.

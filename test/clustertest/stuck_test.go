@@ -184,6 +184,26 @@ func TestPathThatDropsLargePackets(t *testing.T) {
 	}
 }
 
+// TestStuckConnectionsWarnOnce keeps a path faulty for over an hour, after which other warnings are repeated.
+func TestStuckConnectionsWarnOnce(t *testing.T) {
+	testkit.Slow(t)
+	inBubble(t, "large packets", func(t *testing.T) {
+		var logs [3]testkit.Journal
+		r := &stuckRig{t: t}
+		r.Cluster = mpregtest.NewCluster(t, len(logs), mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+			return []mpreg.ServerOption{mpreg.WithLogger(logs[i].Logger())}
+		}))
+		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+		r.WaitConverged()
+		hook.Jam(r.Cluster, 0, 1, largePacket)
+		r.load(400, 10*time.Second, func(int) error { return r.call(0, 2*largePacket, time.Second) })
+		log := strings.Join(logs[0].Take(), "\n")
+		if got := strings.Count(log, "keep getting stuck"); got != 1 {
+			t.Errorf("the caller has warned %d times, want once:\n%s", got, log)
+		}
+	})
+}
+
 // TestStuckConnectionWithoutRelay checks that calls use their connection again if the preferred relay goes away.
 func TestStuckConnectionWithoutRelay(t *testing.T) {
 	stuckTrials(t, "relay cut off", 3, func(r *stuckRig) {
