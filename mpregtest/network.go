@@ -13,13 +13,13 @@ type network struct {
 	latency time.Duration // of each connection, one way
 	traffic traffic
 
-	mu      sync.Mutex         // also guards some fields of host; never held while waiting
-	hosts   map[string]*host   // the latest host with each name
-	ends    map[*conn]struct{} // all open connection ends
-	port    int                // the last ephemeral port assigned
-	cuts    map[route]struct{} // the blocked routes
-	jams    map[route]int      // the size of a write that gets a connection stuck; see jam.go
-	changed chan struct{}      // closed when blocked dials should retry
+	mu         sync.Mutex         // also guards some fields of host; never held while waiting
+	hosts      map[string]*host   // the latest host with each name
+	ends       map[*conn]struct{} // all open connection ends
+	port       int                // the last ephemeral port assigned
+	cuts       map[route]struct{} // the blocked routes
+	stuckSizes map[route]int      // the size of a write that gets a connection stuck; see stuck.go
+	changed    chan struct{}      // closed when blocked dials should retry
 }
 
 // route is the direction from one host to another. It uses names so that a cut survives a
@@ -78,7 +78,7 @@ func (n *network) connect(from *host, address string) (c *conn, again <-chan str
 	near, far := newConns(from, to, addr(net.JoinHostPort(from.name, strconv.Itoa(n.port))), addr(net.JoinHostPort(name, port)))
 	for _, end := range []*conn{near, far} {
 		end.host.conns[end], n.ends[end] = struct{}{}, struct{}{}
-		end.out.jam(false, n.jams[end.route()])
+		end.out.setStuck(false, n.stuckSizes[end.route()])
 	}
 	to.queue <- far // cannot block: capacity was checked under mu
 	return near, nil, nil
@@ -113,7 +113,7 @@ func (n *network) hasFaults() bool {
 			return true
 		}
 	}
-	return len(n.cuts) > 0 || len(n.jams) > 0
+	return len(n.cuts) > 0 || len(n.stuckSizes) > 0
 }
 
 // passes reports whether one host's bytes reach the other; mu is held.

@@ -94,7 +94,7 @@ func (d *deployment) faultTime(healthy time.Duration) time.Duration {
 		return healthy // everything may have to run again
 	case oneFreeze, oneCut:
 		return healthy + detection
-	case oneWayCut, oneJam:
+	case oneWayCut, oneStuck:
 		return healthy + oneWayDetection
 	}
 	return 0
@@ -108,7 +108,7 @@ func (d *deployment) bound(p *probe, tl *timeline, others []*probe) time.Duratio
 		bound += d.healthyTime(other.graph)
 	}
 	unnoticed := detection // how long before the probe a fault may have begun
-	if d.class == oneWayCut || d.class == oneJam {
+	if d.class == oneWayCut || d.class == oneStuck {
 		unnoticed = oneWayDetection
 	}
 	if tl.eventful(p.at-unnoticed, p.end()) {

@@ -23,14 +23,14 @@ const (
 	oneFreeze  faultClass = "freeze"
 	oneCut     faultClass = "cut"
 	oneWayCut  faultClass = "one-way cut"
-	oneJam     faultClass = "stuck connection"
+	oneStuck   faultClass = "stuck connection"
 	oneHang    faultClass = "hang"
 	workerKill faultClass = "kill worker"
 )
 
 // faultClasses assigns a class to each seed, in turn. Their number is coprime to chainEvery.
 var faultClasses = []faultClass{
-	restarts, oneCut, noFault, oneKill, oneHang, scaling, oneFreeze, moves, restarts, workerKill, oneWayCut, oneJam,
+	restarts, oneCut, noFault, oneKill, oneHang, scaling, oneFreeze, moves, restarts, workerKill, oneWayCut, oneStuck,
 	oneCut, oneKill, scaling,
 }
 
@@ -43,7 +43,7 @@ func (c faultClass) abrupt() bool {
 }
 
 // cuts reports whether the fault stops the connection between two nodes from delivering.
-func (c faultClass) cuts() bool { return c == oneCut || c == oneWayCut || c == oneJam }
+func (c faultClass) cuts() bool { return c == oneCut || c == oneWayCut || c == oneStuck }
 
 // frontNode is a seed that no scaling removes. It coordinates the requests that outlast DrainTimeout.
 const frontNode = 0
@@ -154,7 +154,7 @@ func (d *deployment) drawVictims(r *rand.Rand) {
 		d.victims = order[n : n+1+r.IntN(n)]
 	case oneKill, oneFreeze, oneHang, workerKill:
 		d.victims = order[:1]
-	case oneCut, oneWayCut, oneJam:
+	case oneCut, oneWayCut, oneStuck:
 		// Two unreachable nodes have no connection to cut.
 		first := r.IntN(d.reachable())
 		order = slices.DeleteFunc(order, func(node int) bool { return node == first })

@@ -17,14 +17,14 @@ type fault struct {
 	at    time.Duration // since the scenario began
 	kind  string
 	node  int
-	other int   // the other end of a cut or a jam
+	other int   // the other end of a cut or a stuck connection
 	group []int // one side of a partition
 	which int   // the function that is withdrawn, the client that hangs up, or the worker
 }
 
 func (f fault) String() string {
 	switch f.kind {
-	case "cut", "jam":
+	case "cut", "stuck":
 		return fmt.Sprintf("%s %d-%d", f.kind, f.node, f.other)
 	case "partition":
 		return fmt.Sprintf("partition %v", f.group)
@@ -41,7 +41,7 @@ func (f fault) String() string {
 // undo has the action that ends each fault.
 var undo = map[string]string{
 	"kill": "restart", "drain": "restart", "freeze": "thaw", "partition": "heal", "cut": "heal", "withdraw": "offer", "hang up": "", "replace": "",
-	"kill worker": "restart worker", "jam": "heal",
+	"kill worker": "restart worker", "stuck": "heal",
 }
 
 // newFaults returns the faults of a scenario, in order. Each ends some seconds
@@ -130,8 +130,8 @@ func (i *injector) strike(f fault) bool {
 		c.Partition(f.group)
 	case "cut":
 		c.Cut(f.node, f.other)
-	case "jam":
-		hook.Jam(c, f.node, f.other, 0)
+	case "stuck":
+		hook.MakeStuck(c, f.node, f.other, 0)
 	case "heal":
 		c.Heal()
 	case "hang up":

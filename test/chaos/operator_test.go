@@ -266,9 +266,9 @@ func (o *operator) fail() (undo func()) {
 		from := o.r.IntN(2)
 		o.cluster.Cut(o.victims[from], o.victims[1-from])
 		return o.cluster.Heal
-	case oneJam:
+	case oneStuck:
 		from := o.r.IntN(2)
-		hook.Jam(o.cluster, o.victims[from], o.victims[1-from], 0)
+		hook.MakeStuck(o.cluster, o.victims[from], o.victims[1-from], 0)
 		return o.cluster.Heal
 	}
 	o.workers.kill(victim, 0)

@@ -54,11 +54,11 @@ func newScenario(seed uint64) *scenario {
 	case 2:
 		s.kinds = []string{"kill", "kill worker"}
 	case 3:
-		s.kinds = []string{"freeze", "partition", "cut", "jam"}
+		s.kinds = []string{"freeze", "partition", "cut", "stuck"}
 	case 4:
 		s.kinds = []string{"hang up", "withdraw", "replace", "kill worker"}
 	default:
-		s.kinds = []string{"kill", "drain", "freeze", "partition", "cut", "jam", "hang up", "withdraw", "replace", "kill worker"}
+		s.kinds = []string{"kill", "drain", "freeze", "partition", "cut", "stuck", "hang up", "withdraw", "replace", "kill worker"}
 	}
 	s.functions = newFunctions(r, s.nodes)
 	diversify(r, s.functions, s.nodes)

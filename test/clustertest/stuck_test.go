@@ -92,8 +92,8 @@ func TestStuckConnectionMovesIdempotentCalls(t *testing.T) {
 		"cut":             func(c *mpregtest.Cluster) { cutBothWays(c, 0, 1) },
 		"requests cut":    func(c *mpregtest.Cluster) { c.Cut(0, 1) },
 		"responses cut":   func(c *mpregtest.Cluster) { c.Cut(1, 0) },
-		"requests stuck":  func(c *mpregtest.Cluster) { hook.Jam(c, 0, 1, 0) },
-		"responses stuck": func(c *mpregtest.Cluster) { hook.Jam(c, 1, 0, 0) },
+		"requests stuck":  func(c *mpregtest.Cluster) { hook.MakeStuck(c, 0, 1, 0) },
+		"responses stuck": func(c *mpregtest.Cluster) { hook.MakeStuck(c, 1, 0, 0) },
 	} {
 		test := func(r *stuckRig) {
 			fault(r.Cluster)
@@ -149,7 +149,7 @@ func TestLateResponseDoesNotReviveCutConnection(t *testing.T) {
 func TestOneStuckConnectionIsReplaced(t *testing.T) {
 	stuckTrials(t, "twice, minutes apart", 3, func(r *stuckRig) {
 		for range 2 {
-			hook.Jam(r.Cluster, 0, 1, 0)
+			hook.MakeStuck(r.Cluster, 0, 1, 0)
 			testkit.Must(r.t, r.call(0, 0, 10*time.Second))
 			testkit.Pass(5 * time.Second)
 			if !r.isDirect() {
@@ -170,7 +170,7 @@ func TestPathThatDropsLargePackets(t *testing.T) {
 				}
 				return r.call(0, 0, time.Second)
 			}
-			hook.Jam(r.Cluster, from, 1-from, largePacket)
+			hook.MakeStuck(r.Cluster, from, 1-from, largePacket)
 			r.load(60, 500*time.Millisecond, call)
 			if failures := r.load(100, 500*time.Millisecond, call); len(failures) > 0 {
 				r.t.Errorf("%d calls failed after two connections got stuck: %v", len(failures), failures[0])
@@ -195,7 +195,7 @@ func TestStuckConnectionsWarnOnce(t *testing.T) {
 		}))
 		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
 		r.WaitConverged()
-		hook.Jam(r.Cluster, 0, 1, largePacket)
+		hook.MakeStuck(r.Cluster, 0, 1, largePacket)
 		r.load(400, 10*time.Second, func(int) error { return r.call(0, 2*largePacket, time.Second) })
 		log := strings.Join(logs[0].Take(), "\n")
 		if got := strings.Count(log, "keep getting stuck"); got != 1 {
@@ -208,7 +208,7 @@ func TestStuckConnectionsWarnOnce(t *testing.T) {
 func TestStuckConnectionWithoutRelay(t *testing.T) {
 	stuckTrials(t, "relay cut off", 3, func(r *stuckRig) {
 		for range 2 {
-			hook.Jam(r.Cluster, 0, 1, 0)
+			hook.MakeStuck(r.Cluster, 0, 1, 0)
 			testkit.Must(r.t, r.call(0, 0, 10*time.Second))
 			testkit.Pass(5 * time.Second)
 			r.isDirect()
@@ -261,8 +261,8 @@ func TestPauseKeepsCallsOfDrainingNode(t *testing.T) {
 	})
 }
 
-// TestRepeatedCutsAreNotJams cuts a path twice within a minute. No new connection works meanwhile, so none was stuck.
-func TestRepeatedCutsAreNotJams(t *testing.T) {
+// TestRepeatedCutsAreNotStuckConnections cuts a path twice within a minute. No new connection works meanwhile.
+func TestRepeatedCutsAreNotStuckConnections(t *testing.T) {
 	stuckTrials(t, "both ways", 3, func(r *stuckRig) {
 		for range 2 {
 			cutBothWays(r.Cluster, 0, 1)
