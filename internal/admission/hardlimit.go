@@ -122,10 +122,11 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	if cl.priority == 0 || r.Collection != nil {
 		cl.pending += c.hard.copying.Load()
 	}
+	free := r.Free
 	if cl.besideGarbage {
-		r.Free = min(r.Free, r.Unused)
+		free = min(free, r.Unused)
 	}
-	return cl.size+cl.pending+margin <= r.Free
+	return cl.size+cl.pending+margin <= free
 }
 
 // checkArrival returns an error if a new request has no room to grow by more bytes. It holds received bytes already. If
