@@ -46,7 +46,7 @@ func run(ctx context.Context, args []string, out, usage io.Writer) error {
 	flags.IntVar(&s.echo, "bytes", echoBytes, "size of the echo payload in bytes")
 	flags.StringVar(&s.profiles, "profile", "", "write each process's CPU, allocation and mutex profiles to `DIR` (slows down calls)")
 	flags.StringVar(&s.otherBuild, "with", "", "also measure mpreg in another build of this `PROGRAM`")
-	flags.StringVar((*string)(&s.page), "write", "", "also update the tables and the plot of the Markdown file `PAGE`, such as ../docs/PERFORMANCE.md")
+	flags.StringVar((*string)(&s.page), "write", "", "also update the tables and the plot in the comma-separated Markdown `PAGES`, such as ../docs/PERFORMANCE.md")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 // page is the name of a file in Markdown that has the tables of sections. Those
 // of a section stand between two comments. It is empty if no page is asked for.
+// It may also list several names, separated by commas.
 type page string
 
 // marks returns the comments around the tables of a section.
@@ -22,8 +23,19 @@ func (p page) has(section string) error {
 	if p == "" {
 		return nil
 	}
-	_, _, err := p.around(section)
+	_, _, err := p.with(section).around(section)
 	return err
+}
+
+// with returns the first of the listed pages that has a place for a section, or else the last.
+func (p page) with(section string) (found page) {
+	for name := range strings.SplitSeq(string(p), ",") {
+		found = page(name)
+		if _, _, err := found.around(section); err == nil {
+			break
+		}
+	}
+	return found
 }
 
 // around returns what stands before and after the tables of a section, with the
@@ -43,11 +55,12 @@ func (p page) around(section string) (before, after string, err error) {
 }
 
 // renew replaces the tables of a section. Their plot goes to a file beside the
-// page: performance.svg for PERFORMANCE.md.
+// page: benchmarks.svg for BENCHMARKS.md.
 func (p page) renew(section, text string, tables []table) error {
 	if p == "" {
 		return nil
 	}
+	p = p.with(section)
 	before, after, err := p.around(section)
 	if err != nil {
 		return err

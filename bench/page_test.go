@@ -21,8 +21,8 @@ func TestPage(t *testing.T) {
 	if err := p.has("large"); err == nil || !strings.Contains(err.Error(), "<!-- bench: large -->") {
 		t.Errorf("got %v, want an error that has the comment that is missing", err)
 	}
-	for range 2 { // it can be renewed again
-		if err := p.renew("echo", "new tables\n", []table{{plot: "a plot"}, {}}); err != nil {
+	for range 2 { // it can be renewed again, and is found among other pages
+		if err := ("README.md," + p + ",README.md").renew("echo", "new tables\n", []table{{plot: "a plot"}, {}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -8,5 +8,5 @@
 // against a wheel or an npm package that is installed outside the repository. A comment four spaces after a
 // statement is its output. A worker keeps running for the rest of its page, and the console blocks of its
 // section call it. A Python block that begins with "# NAME.py" gets that name, and pytest runs it if that is a test's.
-// CONTRIBUTING.md lists the tools that these tests need.
+// test/README.md lists the tools that these tests need.
 package doctest

@@ -21,7 +21,7 @@ type document struct {
 // documents returns the pages of the manual, whose code and names are checked.
 func documents(t *testing.T) []document {
 	t.Helper()
-	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "clients/README.md", "examples/service/README.md"}
+	names := []string{"README.md", "CONTRIBUTING.md", "SECURITY.md", "test/README.md", "clients/README.md", "examples/service/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		found, err := fs.Glob(os.DirFS(root), pattern)
 		if err != nil || len(found) == 0 {

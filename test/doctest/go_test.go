@@ -58,7 +58,7 @@ func bare(text string) string {
 
 // TestError checks that the output in the errors guide is the verified output of its example.
 func TestError(t *testing.T) {
-	output := read(t, "docs/guides/functions.md").section(t, "Returning errors").block(t, "text")
+	output := read(t, "docs/guides/errors.md").section(t, "Returning errors").block(t, "text")
 	want := "// Output:\n// " + strings.ReplaceAll(output, "\n", "\n// ") + "\n}"
 	if !strings.Contains(bare(read(t, "test/doctest/example_error_test.go").text), bare(want)) {
 		t.Errorf("no example prints:\n%s", output)

@@ -46,7 +46,7 @@ for names in installed.files, tarfile.open(sys.argv[1]).getnames():
 
 // TestPythonBatchingRecipe runs the recipe's class with batches that are full, partial, canceled and failing.
 func TestPythonBatchingRecipe(t *testing.T) {
-	recipe := read(t, "docs/guides/recipes.md").section(t, "Batching in Python").block(t, "python")
+	recipe := read(t, "docs/guides/python-recipes.md").section(t, "Batching in Python").block(t, "python")
 	const check = `async def main():
     sizes = []
     def double(numbers):

@@ -100,7 +100,7 @@ func wantUsablePin(t *testing.T, git shell, head string) {
 
 	// A rebase may have dropped the commit, which the module cache would hide.
 	if _, err := output(git.command(t, "git", "merge-base", "--is-ancestor", revision, head)); err != nil {
-		t.Fatalf("mpreggrpc/go.mod requires mpreg %s, which is not in the history; CONTRIBUTING.md tells how to move it: %v", pin, err)
+		t.Fatalf("mpreggrpc/go.mod requires mpreg %s, which is not in the history; docs/internals/maintaining.md tells how to move it: %v", pin, err)
 	}
 
 	// Go orders untagged commits by their second and then by their hash, not by their ancestry.
