@@ -23,7 +23,7 @@ func (src source) buildConstraint(declared types.Object) string {
 		return line
 	}
 	expr, _ := constraint.Parse(line) // nil if there is no line
-	for _, tag := range impliedTags(filepath.Base(src.Fset.File(declared.Pos()).Name())) {
+	for _, tag := range impliedTags(filepath.Base(src.Fset.Position(declared.Pos()).Filename)) {
 		switch {
 		case expr == nil:
 			expr = &constraint.TagExpr{Tag: tag}
@@ -86,13 +86,22 @@ func (src source) excludedFileWith(name string) string {
 		if err != nil {
 			continue
 		}
-		for node := range ast.Preorder(file) {
-			if spec, ok := node.(*ast.TypeSpec); ok && spec.Name.Name == name {
-				return path
-			}
+		if declaresType(file, name) {
+			return path
 		}
 	}
 	return ""
+}
+
+func declaresType(file *ast.File, name string) bool {
+	isWanted := func(spec ast.Spec) bool {
+		t, ok := spec.(*ast.TypeSpec)
+		return ok && t.Name.Name == name
+	}
+	return slices.ContainsFunc(file.Decls, func(declaration ast.Decl) bool {
+		group, ok := declaration.(*ast.GenDecl)
+		return ok && slices.ContainsFunc(group.Specs, isWanted)
+	})
 }
 
 // exclusionError explains that the generator cannot see a file. It is easy to overlook, because "go generate -tags" does

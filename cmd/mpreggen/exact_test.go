@@ -24,6 +24,8 @@ func TestWhatCannotBeExact(t *testing.T) {
 		{"Callback(C) (Hooks, error)", `types.go:4:20): the function type func() cannot be sent`},
 		{"Failure(C, struct{ Err error }) error", `with the tag mpreg:"-"`},
 		{"Hidden(C, Account) error", "an unexported field cannot be sent; export it, or omit"},
+		{"Masked(C, Mailer) error", "shop.Mailer.dirty"},
+		{"HiddenBelow(C, Wrapped) error", "shop.Wrapped.dirty"},
 		{"Promoted(C, Stamp) error", "shop.Stamp.note"},
 		{"Embedded(C, struct{ *base }) error", "an unexported field cannot be sent"},
 		{"Keys(C, map[*string]int) error", "use strings or integers"},
@@ -42,8 +44,11 @@ type Hooks struct{ Done func() }
 type Account struct{ Hash string ` + "`json:\"-\"`" + `; cache int }
 type Stamp struct{ time.Time; note string }
 type base struct{ ID int }
+type Mailer struct{ Secret string; Created time.Time; dirty bool }
+type secrets struct{ Hash string ` + "`json:\"-\"`" + ` }
+type Wrapped struct{ secrets; dirty bool }
 func (*BadClient) Close() error { return nil }
-` + pairs("Account")})
+` + pairs("Account", "Mailer", "Wrapped")})
 	messages := execute(t, exitFailure, "-exact Bad")
 	for i, m := range methods {
 		_, rest, _ := strings.Cut(messages, fmt.Sprintf("bad.go:%d:1: Bad.", i+2))
@@ -63,13 +68,18 @@ func TestExactOutputCompiles(t *testing.T) {
 			type OrdersGetOutput struct{ CopyTo int }
 			type User struct{ base; Base string ` + "\"jsonschema:\\\"a `quoted` text\\\"\"" + `; At *timestamppb.Timestamp }
 			type base struct{ ID int }
+			type Ref *Node
+			type Node struct{ Next Ref }
+			type Opaque struct{ hidden *int }
 			type Orders interface {
 				Get(c context.Context, err, result, any, nil int, exact2 User, _ a.User) (OrdersGetOutput, struct{}, error)
 				Ping(context.Context) error
+				Walk(context.Context, Ref, Opaque) error
 				Watch(context.Context, ...User) (iter.Seq2[*User, error], error)
 				Close() error
 			}
-			func (OrdersClient) Close() error { return nil }`,
+			func (OrdersClient) Close() error { return nil }
+			` + pairs("Opaque"),
 	})
 	execute(t, 0, "-exact Orders")
 	wantParts(t, readFile(t, "orders_mpreg.go"), "type OrdersUserMirror ", "type OrdersAUserMirror ", "type OrdersGetOutputMirror ", ") CopyTo_(")

@@ -39,7 +39,7 @@ func (m *mirrorSet) ofField(owner types.Type, f field) (types.Type, error) {
 			describe(owner), f.Name(), m.src.Fset.Position(f.Pos()), problem)}
 	}
 	unexported := errors.New("an unexported field cannot be sent; export it")
-	if !slices.ContainsFunc(fieldsOf(structOf(owner)), field.isHiddenFromJSON) {
+	if m.mayUseMethods(owner) {
 		unexported = fmt.Errorf("%w, give its struct methods to marshal and unmarshal all of it", unexported)
 	}
 	_, isStruct := f.Type().Underlying().(*types.Struct)

@@ -24,11 +24,12 @@ func (src source) findPrefix(prefix string) (found string) {
 	if src.Module == nil {
 		return ""
 	}
-	definition := regexp.MustCompile(`(?m)^const .*\] = "` + regexp.QuoteMeta(prefix) + `\.[^."]+"\r?$`)
+	definition := regexp.MustCompile(`(?m)\] = "` + regexp.QuoteMeta(prefix) + `\.[^."]+"\r?$`)
+	root := src.Module.Dir + string(filepath.Separator) // the separator makes the walk follow a symbolic link
 	// A directory that cannot be read is no reason to fail.
-	_ = filepath.WalkDir(src.Module.Dir, func(path string, entry fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
-		case err != nil, entry.IsDir() && path != src.Module.Dir && isOutsideModule(path):
+		case err != nil, entry.IsDir() && path != root && isOutsideModule(path):
 			return fs.SkipDir
 		case !strings.HasSuffix(path, outputSuffix):
 			return nil

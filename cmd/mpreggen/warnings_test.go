@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime"
 	"slices"
@@ -76,14 +77,20 @@ func TestWarningsOfLosses(t *testing.T) {
 
 func TestDefaultPrefixOfAnotherPackage(t *testing.T) {
 	testkit.Slow(t)
-	enterModule(t, map[string]string{"users/shop/s.go": billingSource, "orders/shop/s.go": billingSource})
-	t.Chdir("users/shop")
+	source := strings.Replace(billingSource, ", int", ", struct{ A, B int }", 1) // whose definition has several lines
+	enterModule(t, map[string]string{"users/shop/s.go": source, "orders/shop/s.go": source})
+	module, err := os.Getwd()
+	testkit.Must(t, err)
+	if link := filepath.Join(t.TempDir(), "link"); os.Symlink(module, link) == nil {
+		t.Chdir(link)
+	}
+	t.Chdir(filepath.Join(os.Getenv("PWD"), "users/shop"))
 	for _, line := range []string{"-dir ../remote Billing", "-exact Billing"} { // one interface may have several outputs
 		if messages := execute(t, 0, line); messages != "" {
 			t.Errorf("%s: %s", line, messages)
 		}
 	}
-	t.Chdir("../../orders/shop")
+	t.Chdir(filepath.Join(os.Getenv("PWD"), "../../orders/shop"))
 	wantParts(t, execute(t, exitFailure, "-exact Billing"), "users", "shop.Billing.*", "-prefix")
 	wantParts(t, execute(t, 0, "Billing"), "warning: ", "-prefix")
 	if messages := execute(t, 0, "-exact -prefix shop.Billing Billing"); messages != "" {
@@ -100,6 +107,7 @@ func TestBuildConstraints(t *testing.T) {
 		"b_" + system + "_" + arch + ".go": "//go:build !plan9 || cgo\n\n" + declare("B"),
 		"c_" + system + ".go":              "//go:build " + system + "\n\n" + declare("C"),
 		"d_" + system + ".go":              declare("D"),
+		"a_plan9.go":                       "package shop\nfunc f() { type A int }",
 		"d_plan9.go":                       declare("D"),
 		"e_service.go":                     declare("E"),
 		"extra.go":                         "//go:build extra\n\n" + declare("Extra") + "type Item int",

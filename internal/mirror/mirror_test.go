@@ -140,10 +140,30 @@ func TestOnlyLossyMethodsAreRejected(t *testing.T) {
 	_, empty := toMirror[[]byte](t, token{})
 	_, short := toMirror[[]byte](t, token{[]byte("ok")})
 	_, zero := toMirror[*big.Int](t, new(big.Int).Sub(big.NewInt(1), big.NewInt(1)))
+	_, ratio := toMirror[*big.Rat](t, new(big.Rat))
+	_, float := toMirror[*big.Float](t, big.NewFloat(1.5))
 	_, monotonic := toMirror[time.Time](t, time.Now())
 	_, normalized := toMirror[[]byte](t, url.URL{Host: "example.com", Path: "relative"})
-	if err := errors.Join(empty, short, zero, monotonic, normalized); err != nil {
+	if err := errors.Join(ratio, float, empty, short, zero, monotonic, normalized); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTimeKeepsItsInstant(t *testing.T) {
+	for offset, want := range map[int]int{3208: 0, 3600: 3600} {
+		sent := time.Date(1880, 1, 1, 0, 0, 0, 0, time.FixedZone("", offset))
+		m, err := toMirror[time.Time](t, sent)
+		if _, got := m.Zone(); err != nil || !m.Equal(sent) || got != want {
+			t.Errorf("%v became %v, %v", sent, m, err)
+		}
+	}
+}
+
+func TestErrorOfUnmarshalBinaryIsNotQuoted(t *testing.T) {
+	m := []byte("pg://ada:tulip@db:port")
+	err := planFor[url.URL, []byte](t).FromMirror(reflect.ValueOf(new(url.URL)).Elem(), reflect.ValueOf(m))
+	if err == nil || strings.Contains(err.Error(), "tulip") {
+		t.Errorf("got %v, want an error without the password", err)
 	}
 }
 

@@ -59,6 +59,8 @@ type field struct {
 	omitsZero          bool
 }
 
+var timeType = reflect.TypeFor[time.Time]()
+
 type pair struct{ original, mirror reflect.Type }
 
 // plans caches PlanFor: pair → *Plan.
@@ -145,7 +147,7 @@ func (known planner) planParts(p *Plan) (err error) {
 	case scalarForm, streamForm:
 		p.shared = false
 	case encodedForm, binaryForm:
-		isImmutable := t == reflect.TypeFor[time.Time]() || isPlainData(t) && t.Comparable()
+		isImmutable := t == timeType || isPlainData(t) && t.Comparable()
 		p.shared = p.form == binaryForm || !isImmutable
 		p.verified = isPlainData(t)
 	case structForm:
