@@ -198,7 +198,7 @@ func TestPaths(t *testing.T) {
 
 func TestPathsThatDoNotFit(t *testing.T) {
 	plan := planFor[[]*pair, []*pairMirror](t)
-	for _, path := range []mirror.Path{{"2"}, {"-1"}, {"a"}, {"1", "*", "a"}, {"0", "*", "a", "b"}} {
+	for _, path := range []mirror.Path{{"2"}, {"-1"}, {"a"}, {"0=2"}, {"0="}, {"1", "*", "a"}, {"0", "*", "a", "b"}} {
 		v, m := []*pair{{}, nil}, []*pairMirror{{A: 1}, {A: 1}}
 		if err := plan.Apply(reflect.ValueOf(v), reflect.ValueOf(m), []mirror.Path{path}); err == nil || v[0].A != 0 {
 			t.Errorf("%q: got %v and %+v", path, err, v[0])

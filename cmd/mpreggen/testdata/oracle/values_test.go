@@ -117,12 +117,29 @@ func edit(r *rand.Rand, v reflect.Value) {
 	case reflect.Map:
 		editEntries(r, v)
 	case reflect.Struct, reflect.Slice, reflect.Array:
+		if v.Kind() == reflect.Slice && r.IntN(2) == 0 && rearrange(r, v) {
+			return
+		}
 		for _, part := range parts(v) {
 			edit(r, part)
 		}
 	default:
 		fill(r, v, 1)
 	}
+}
+
+// rearrange may shuffle or extend a slice of pointers or structs. It reports whether the elements must not be edited too: a
+// struct that is moved and edited counts as new, so the references that a caller holds into it would differ.
+func rearrange(r *rand.Rand, v reflect.Value) (done bool) {
+	elem := v.Type().Elem()
+	if elem.Kind() != reflect.Pointer && elem.Kind() != reflect.Struct || opaque(r, elem) != nil {
+		return false
+	}
+	if v.CanSet() && r.IntN(2) == 0 {
+		v.Set(reflect.Append(v, random(r, elem, 3)))
+	}
+	r.Shuffle(v.Len(), reflect.Swapper(v.Interface()))
+	return elem.Kind() == reflect.Struct
 }
 
 func editEntries(r *rand.Rand, v reflect.Value) {
