@@ -166,3 +166,26 @@ func TestRoutingAmongPermittedStandbys(t *testing.T) {
 		wantOutcomes(t, "calls whose only replica crashes", european, "3")
 	})
 }
+
+func TestWaitingCallOutlastsPermittedReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"us", "eu"})
+		waiting := european.With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute))
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		wantOutcomes(t, "without waiting", european, "permission_denied")
+		wantOutcomes(t, "waiting for a forbidden loc", waiting.With(mpreg.At("us")), "permission_denied")
+
+		call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting, "pay") })
+		testkit.Pass(10 * time.Second)
+		c.Node(1).Restart()
+		c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
+		if got := <-call; got.Value != "restarted" {
+			t.Errorf("call during the restart: got %+v, want the result of the restarted replica", got)
+		}
+
+		testkit.Must(t, c.Node(1).Stop())
+		testkit.Pass(11 * time.Minute)
+		wantOutcomes(t, "waiting long after the replica has gone", waiting, "permission_denied")
+	})
+}
