@@ -76,9 +76,9 @@ func calls(a *audit, from account, n int) {
 	inv := &mpreg.Invocation{Function: "f"}
 	for range n {
 		if from.refused {
-			a.refused(context.Background(), from.caller, info, inv, "")
+			a.refused(context.Background(), from.caller, callRecord("audit: call refused", info, inv, ""))
 		} else {
-			a.allowed(context.Background(), info, inv, "")
+			a.allowed(context.Background(), from.caller, callRecord("audit: call allowed", info, inv, ""))
 		}
 	}
 }
@@ -212,7 +212,8 @@ func TestAuditIgnoresLevel(t *testing.T) {
 		info := &mpreg.Info{Peer: "p", Request: "7", Identity: mpreg.Identity{Name: "staff", Claims: map[string]string{"sub": "u-1", "iss": "idp"}}}
 		for level, h := range map[string]slog.Handler{"INFO": text, "ERROR": slog.NewMultiHandler(text)} {
 			a := newAudit(slog.New(h))
-			a.allowed(t.Context(), info, &mpreg.Invocation{Function: "f", Command: "c", OfferLocs: []string{"eu"}}, "because")
+			inv := &mpreg.Invocation{Function: "f", Command: "c", OfferLocs: []string{"eu"}}
+			a.allowed(t.Context(), info.Identity.Name, callRecord("audit: call allowed", info, inv, "because"))
 			a.queue.Flush()
 			want := "level=" + level + ` msg="audit: call allowed" caller=staff peer=p function=f request=7 command=c why=because locs=[eu] subject=u-1 issuer=idp` + "\n"
 			if !strings.HasSuffix(s.String(), want) {

@@ -223,3 +223,14 @@ func TestNoProvider(t *testing.T) {
 		t.Error("there is a Tracer")
 	}
 }
+
+func TestSender(t *testing.T) {
+	provider, spans := recorder()
+	step := request
+	step.Sender = "storefront"
+	_, end := mpregotel.Tracer(provider)(t.Context(), step)
+	end(nil)
+	if got := attributeOf(spans.Ended()[0], "mpreg.sender"); got != "storefront" {
+		t.Errorf("mpreg.sender = %q, want storefront", got)
+	}
+}

@@ -82,6 +82,8 @@ func (allowingFile) PermittedLocs(hook.Caller) route.LocSet { return nil }
 
 func (f allowingFile) Decide(hook.EntryCall) hook.Authorizer { return f.finish }
 
+func (allowingFile) DecidePath(*hook.Path, string) hook.Authorizer { return nil }
+
 // TestAuthorizersAndReusableMemory: a request is reused unless an authorizer has seen it, whatever an access file has seen.
 func TestAuthorizersAndReusableMemory(t *testing.T) {
 	allow := func(context.Context, *hook.Invocation) error { return nil }

@@ -35,6 +35,11 @@ func Retryable(err error) bool {
 	}
 }
 
+// IsRelayDenied reports whether a provider has rejected a call only because of a node that relayed it. err may be nil.
+func IsRelayDenied(err error) bool {
+	return err != nil && Retryable(err) && From(err).Details[DetailRelayDenied] == true
+}
+
 // IsLoadLimit reports whether the named limit depends on a node's current load.
 func IsLoadLimit(limit string) bool {
 	return slices.Contains([]string{

@@ -50,11 +50,11 @@ func (ca *CA) IssueUntil(name string, expiry time.Time) (cert, key string) {
 	return cert, key
 }
 
-// IssueHost is [CA.Issue] for a certificate that is also valid for the host with that name.
-func (ca *CA) IssueHost(host string) (cert, key string) {
+// IssueHost is [CA.Issue] for a certificate that is also valid for the host with that name, and for any aliases.
+func (ca *CA) IssueHost(host string, aliases ...string) (cert, key string) {
 	ca.t.Helper()
 	cert, key = filepath.Join(ca.dir, host+".pem"), filepath.Join(ca.dir, host+"-key.pem")
-	ca.make(host, cert, key, time.Now().Add(time.Hour), host)
+	ca.make(host, cert, key, time.Now().Add(time.Hour), append([]string{host}, aliases...)...)
 	return cert, key
 }
 

@@ -42,7 +42,7 @@ func (buf *RequestBuffer) Copy(r *Request) *Request {
 type DecodeCache struct {
 	function, accept string
 	name             string // command name
-	locs             []string
+	locs, via        []string
 	headers          headerCache
 	caller           *Caller
 }

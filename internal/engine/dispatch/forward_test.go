@@ -44,6 +44,29 @@ func TestRelayKeepsCoordinatorsDecisions(t *testing.T) {
 	})
 }
 
+func TestRelayNamesEarlierNodes(t *testing.T) {
+	for _, row := range []struct {
+		hops       uint8
+		path, want []string
+	}{
+		{1, []string{"reports"}, []string{"reports"}},
+		{1, []string{""}, nil},          // the next node infers it from the hop count
+		{0, []string{""}, []string{""}}, // the sender has misstated the hop count
+	} {
+		withNode(t, func(t *testing.T, n *node) {
+			remote := n.connect("remote", enginetest.Returns("1"), offer(true))
+			r := callOfF()
+			r.Hops = row.hops
+			origin := job.NodeOrigin("peer", "sender", r)
+			origin.Path = &hook.Path{Nodes: row.path}
+			wantValue(t, n.serve(enginetest.NewJobFrom(t, n.Env, origin, r)), "1", "remote")
+			if got := wantRequests(t, remote, 1)[0].Via; !slices.Equal(got, row.want) {
+				t.Errorf("path %q, hops %d: Via = %q, want %q", row.path, row.hops, got, row.want)
+			}
+		})
+	}
+}
+
 // TestForwardedRetryNeedsIdempotentFunction has a coordinator whose routing table is stale.
 func TestForwardedRetryNeedsIdempotentFunction(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {

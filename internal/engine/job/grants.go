@@ -14,17 +14,20 @@ import (
 // grantRecheck is how often the permissions of a running stream are checked.
 const grantRecheck = 5 * time.Second
 
-// Grants ends a stream or an upload once its caller loses the permission for one of its commands. Such a request may
-// run forever, so a check at the start is not enough. Grants remembers what the access file has allowed, and asks the
-// file again every grantRecheck.
+// Grants ends a stream or an upload once its caller, or a node on its path, loses the permission for one of its
+// commands. Such a request may run forever, so a check at the start is not enough. Grants remembers what the access file
+// has allowed, and asks the file again every grantRecheck.
 //
-// Add and End accept a nil receiver, and are safe for concurrent use.
+// Add, AddLocal and End accept a nil receiver, and are safe for concurrent use.
 type Grants struct {
-	allows func(function string, locs []string) bool
+	file   hook.AccessRules
+	caller hook.Caller
+	path   *hook.Path
 	cancel context.CancelCauseFunc
 
 	mu        sync.Mutex
-	byCommand map[string]grant
+	byCommand map[string]grant // what the caller was allowed
+	local     []string         // the functions of this node that the nodes on the path were allowed
 	// timer schedules the next check. It is nil once the request has ended.
 	timer *time.Timer
 	// revoked is the error with which a check has canceled the request, or nil.
@@ -41,15 +44,16 @@ type grant struct {
 // applies. It returns the context in which the request must run.
 func (j *Job) WatchGrants(ctx context.Context) context.Context {
 	file := j.Node.Options.AccessFile
-	if file == nil || !j.ChecksEntry() {
+	if file == nil {
+		return ctx
+	}
+	if !j.ChecksEntry() && !j.ChecksPath() {
 		return ctx
 	}
 	if !j.Request.Stream && j.Request.Input() == nil {
 		return ctx
 	}
-	caller := j.Origin.AccessCaller()
-	g := &Grants{byCommand: make(map[string]grant)}
-	g.allows = func(function string, locs []string) bool { return file.Allows(caller, function, locs) }
+	g := &Grants{file: file, caller: j.Origin.AccessCaller(), path: j.Origin.Path, byCommand: make(map[string]grant)}
 	ctx, g.cancel = context.WithCancelCause(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -58,7 +62,7 @@ func (j *Job) WatchGrants(ctx context.Context) context.Context {
 	return ctx
 }
 
-// Add records that a command was allowed.
+// Add records that the caller was allowed a command.
 func (g *Grants) Add(inv *hook.Invocation) {
 	if g == nil {
 		return
@@ -72,24 +76,52 @@ func (g *Grants) Add(inv *hook.Invocation) {
 	g.byCommand[inv.Command] = grant{inv.Function, locs}
 }
 
-// recheck cancels the request if a grant was revoked, and otherwise schedules the next check.
-func (g *Grants) recheck() {
+// AddLocal records that the nodes on the request's path were allowed a function of this node.
+func (g *Grants) AddLocal(function string) {
+	if g == nil {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !slices.Contains(g.local, function) {
+		g.local = append(g.local, function)
+	}
+}
+
+// findRevoked returns a function that the request may no longer call, or "".
+func (g *Grants) findRevoked() (function string) {
 	g.mu.Lock()
 	grants := slices.Collect(maps.Values(g.byCommand))
+	local := slices.Clone(g.local)
 	g.mu.Unlock()
-	// allows may read a file, so the lock is not held.
-	lost := slices.IndexFunc(grants, func(c grant) bool { return !g.allows(c.function, c.locs) })
+	// The access file may be read from disk, so the lock is not held.
+	for _, c := range grants {
+		if !g.file.Allows(g.caller, c.function, c.locs) {
+			return c.function
+		}
+	}
+	for _, function := range local {
+		if !g.file.AllowsPath(g.path, function) {
+			return function
+		}
+	}
+	return ""
+}
+
+// recheck cancels the request if a grant was revoked, and otherwise schedules the next check.
+func (g *Grants) recheck() {
+	lost := g.findRevoked()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.timer == nil {
 		return // The request has ended.
 	}
-	if lost < 0 {
+	if lost == "" {
 		g.timer.Reset(grantRecheck)
 		return
 	}
 	g.revoked = rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedMaybe,
-		"permission to call %q was revoked during the call", grants[lost].function)
+		"permission to call %q was revoked during the call", lost)
 	g.cancel(g.revoked.AsCause())
 }
 
