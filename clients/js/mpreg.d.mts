@@ -109,6 +109,11 @@ interface WireCall {
     name: string;
     claims: Record<string, string>;
   };
+  /**
+   * The calling service: the node that made the call, or at which a client made it. Undefined if that is the worker's own
+   * node, or one that is unidentified.
+   */
+  sender?: string;
 }
 type Log = (message: string, error?: unknown) => void;
 /** Certificates and keys in PEM format. */

@@ -27,6 +27,7 @@ type WorkerCall struct {
 	Traceparent string
 	Headers     map[string]string
 	Caller      *Caller // nil for an anonymous caller
+	Sender      string  // the name of the calling node; may be empty
 	Window      int     // initial credit in stream items; 0 if not streaming
 	WindowBytes int64   // initial credit in bytes; 0 unless the worker has an adaptive window
 	MaxBytes    int64   // maximum message size; 0 means unlimited
@@ -100,6 +101,9 @@ func (c *WorkerCall) appendContext(dst []byte) []byte {
 	}
 	if c.Traceparent != "" {
 		dst = appendString(append(dst, `,"traceparent":`...), c.Traceparent)
+	}
+	if c.Sender != "" {
+		dst = appendString(append(dst, `,"sender":`...), c.Sender)
 	}
 	if c.Caller != nil {
 		dst = appendString(append(dst, `,"caller":{"name":`...), c.Caller.Name)

@@ -92,4 +92,9 @@ export interface WireCall {
   headers: Record<string, string>;
   /** Undefined for an anonymous caller. */
   caller?: { name: string; claims: Record<string, string> };
+  /**
+   * The calling service: the node that made the call, or at which a client made it. Undefined if that is the worker's own
+   * node, or one that is unidentified.
+   */
+  sender?: string;
 }

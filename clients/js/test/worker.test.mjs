@@ -90,6 +90,14 @@ test("a call finds its registration even if the node has added locs", async (t) 
   }
 });
 
+test("a function sees its sender", async (t) => {
+  const { peer } = await registered(t, { f() { return this.sender ?? "none"; } });
+  for (const [fields, want] of [[{ sender: "storefront" }, "storefront"], [{}, "none"]]) {
+    peer.call("w", "f", fields);
+    assert.equal((await peer.next()).answer, want);
+  }
+});
+
 test("a failed nested call leaves the connection alone", async (t) => {
   const nodes = await twoNodes(t);
   const { peer } = await registered(t, { outer() { return outcome(this.cluster.call("inner")); } }, nodes);

@@ -34,6 +34,14 @@ class Call:
         return self._message.get("headers") or {}
 
     @property
+    def sender(self) -> str:
+        """The calling service: the node that made the call, or at which a client made it.
+
+        It is "" if that is the worker's own node, or one that is unidentified, so never grant anything to "".
+        """
+        return str(self._message.get("sender", ""))
+
+    @property
     def traceparent(self) -> str | None:
         """The W3C trace context that is the parent of the function's spans, or None outside a trace."""
         return self._message.get("traceparent")
