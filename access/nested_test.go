@@ -50,6 +50,34 @@ func TestNestedCalls(t *testing.T) {
 	}
 }
 
+// TestNestedCallOfWorkerForNode has a worker make a nested call for a node itself, whose calls no entry check applies to.
+func TestNestedCallOfWorkerForNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newGuardedCluster(t, 2, entry("worker", "worker", "offer = true")+entry("app", "app", "call = ['work']"))
+		worker := testkit.Worker{Socket: c.socket(1, "worker")}
+		worker.Register(`{"fun":"work"}`)
+		c.WaitConverged()
+		for _, row := range []struct {
+			name    string
+			client  *mpreg.Client
+			allowed bool
+		}{
+			{"the worker's node", c.Node(1).Server().Client(), true},
+			{"another node", c.Node(0).Server().Client(), true},
+			{"a client of another node", c.Node(0).Client(mpreg.WithToken("app")), false},
+		} {
+			result := testkit.Later(func() (mpreg.Value, error) { return row.client.Call(t.Context(), "work") })
+			call := worker.NextCall()
+			worker.Send(fmt.Sprintf(`{"role":"rpc","u":"n","on_behalf_of":%q,"cmds":[{"name":"a","fun":"echo","args":[1]}]}`, call.U))
+			if got := worker.Receive(); (got.Error == nil) != row.allowed {
+				t.Errorf("nested call for %s: got %s, want it allowed: %t", row.name, got.Text, row.allowed)
+			}
+			worker.Respond(call, "1")
+			testkit.Must(t, (<-result).Err)
+		}
+	})
+}
+
 // TestAuditOnNode checks that after a shutdown every refusal is in the log or counted in it and in the status.
 func TestAuditOnNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // in real time, a stall of the machine would cut the flush short
