@@ -43,16 +43,17 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 }
 
 // Certificate returns an authenticator that grants identity to callers with a verified client
-// certificate that matches name. name is a DNS name pattern such as *.example.com, or a common
-// name such as CN=billing. The node must request client certificates, for example by setting
-// [mpreg.TLSFiles.ClientCA], unless the request comes through [mpreg.Server.ClientFor].
+// certificate that matches name. name is a DNS name pattern such as *.example.com, a common
+// name such as CN=billing, or a URI such as spiffe://example.org/billing. The node must request
+// client certificates, for example by setting [mpreg.TLSFiles.ClientCA], unless the request comes
+// through [mpreg.Server.ClientFor].
 func Certificate(name string, identity mpreg.Identity) mpreg.Authenticator {
 	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.TLS == nil || len(c.TLS.VerifiedChains) == 0 {
 			return mpreg.Identity{}, errors.New("no client certificate presented")
 		}
 		if shown := c.TLS.PeerCertificates[0]; !isNamed(shown, name) {
-			return mpreg.Identity{}, fmt.Errorf("certificate %s does not match %s", shown.Subject, name)
+			return mpreg.Identity{}, fmt.Errorf("certificate %s does not match %s", describeCertificate(shown), name)
 		}
 		return identity, nil
 	}
