@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
-	sdktrace "go.opentelemetry.io/otel/sdk/trace"
-	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -36,9 +34,8 @@ func TestSlowFunction(t *testing.T) {
 		}
 	}
 	tool(t, "prometheus")
-	spans := tracetest.NewSpanRecorder()
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans))
-	c := newCluster(t, mpreg.WithTracer(mpregotel.Sampled(provider, 0.01)))
+	spans := new(spanRecorder)
+	c := newCluster(t, mpreg.WithTracer(mpregotel.Sampled(spans, 0.01)))
 	p := runPrometheus(t, readRules(t), c.nodes[:])
 	c.load(t)
 	testkit.Eventually(t, "the function is known at all nodes", func() bool {
@@ -60,16 +57,16 @@ func TestSlowFunction(t *testing.T) {
 	}
 
 	innermost := c.recordCall(t, spans, slow["function"], slow["instance"])
-	at := attribute.NewSet(innermost.Attributes()...)
+	at := attribute.NewSet(innermost.attributes...)
 	node, _ := at.Value("mpreg.node")
-	if innermost.Name() != "work" || node.AsString() != c.nodes[2].Name() || innermost.EndTime().Sub(innermost.StartTime()) < pause {
-		t.Errorf("the innermost span is %s at %s, from %v to %v", innermost.Name(), node.AsString(), innermost.StartTime(), innermost.EndTime())
+	if innermost.name != "work" || node.AsString() != c.nodes[2].Name() || innermost.duration < pause {
+		t.Errorf("the innermost span is %s at %s, and took %v", innermost.name, node.AsString(), innermost.duration)
 	}
 }
 
 // recordCall calls a function at a node, by way of the first node, and returns the innermost span
 // of the call's trace.
-func (c *cluster) recordCall(t *testing.T, spans *tracetest.SpanRecorder, function, node string) sdktrace.ReadOnlySpan {
+func (c *cluster) recordCall(t *testing.T, spans *spanRecorder, function, node string) *span {
 	t.Helper()
 	url := "http://" + address(t, c.nodes[0]) + "/call/" + function + "?node=" + node
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader("[1]"))
@@ -82,12 +79,12 @@ func (c *cluster) recordCall(t *testing.T, spans *tracetest.SpanRecorder, functi
 	if response.StatusCode != http.StatusOK {
 		t.Fatal(response.Status)
 	}
-	var trace []sdktrace.ReadOnlySpan
+	var trace []*span
 	testkit.Eventually(t, "the trace is complete", func() bool {
-		trace = slices.DeleteFunc(spans.Ended(), func(s sdktrace.ReadOnlySpan) bool { return s.SpanContext().TraceID().String() != traceID })
+		trace = spans.endedIn(traceID)
 		return len(trace) == 3 // the request, the hop, and the request at the other node
 	})
-	return trace[slices.IndexFunc(trace, func(s sdktrace.ReadOnlySpan) bool {
-		return !slices.ContainsFunc(trace, func(other sdktrace.ReadOnlySpan) bool { return other.Parent().SpanID() == s.SpanContext().SpanID() })
+	return trace[slices.IndexFunc(trace, func(s *span) bool {
+		return !slices.ContainsFunc(trace, func(other *span) bool { return other.parent.SpanID() == s.own.SpanID() })
 	})]
 }

@@ -19,7 +19,7 @@ func TestModuleRequirements(t *testing.T) {
 		"github.com/prometheus/procfs":        "v0.15.1",
 		"go.opentelemetry.io/otel":            "v1.28.0",
 		"go.opentelemetry.io/otel/metric":     "v1.28.0",
-		"go.opentelemetry.io/otel/sdk":        "v1.28.0",
+		"go.opentelemetry.io/otel/sdk":        "", // not at all
 		"go.opentelemetry.io/otel/trace":      "v1.28.0",
 		"google.golang.org/protobuf":          "v1.36.5",
 	}

@@ -1,4 +1,4 @@
-package mpregotel_test
+package oteltest_test
 
 import (
 	"context"
@@ -206,7 +206,7 @@ func TestSampled(t *testing.T) {
 
 // TestDependencies checks that a program can choose its SDK and its exporter.
 func TestDependencies(t *testing.T) {
-	list, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").Output()
+	list, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "github.com/mpreg/mpreg/mpregotel").Output()
 	if err != nil || !strings.Contains(string(list), "go.opentelemetry.io/otel/trace\n") {
 		t.Fatalf("got %v, %s; want the text %q", err, list, "go.opentelemetry.io/otel/trace\n")
 	}

@@ -1,4 +1,4 @@
-package mpregotel_test
+package oteltest_test
 
 import (
 	"context"
