@@ -133,14 +133,14 @@ func mirrorTag(f field, key string, mirror types.Type) string {
 	if slices.Contains(options, "string") {
 		key += ",string"
 	}
-	tag := fmt.Sprintf("json:%q", key)
+	tags := []string{fmt.Sprintf("json:%q", key)}
 	// These describe the field in schemas. The node validates the original, by its own tags.
 	for _, name := range []string{"validate", "jsonschema"} {
 		if value, ok := f.tag.Lookup(name); ok && hasSameKinds(f.Type(), mirror) {
-			tag += fmt.Sprintf(" %s:%q", name, value)
+			tags = append(tags, fmt.Sprintf("%s:%q", name, value))
 		}
 	}
-	return tag
+	return strings.Join(tags, " ")
 }
 
 // hasSameKinds is false if the mirror of t, or of what t points to, is a box or bytes. The rules for t would not describe those.

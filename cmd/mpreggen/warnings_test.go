@@ -84,13 +84,13 @@ func TestDefaultPrefixOfAnotherPackage(t *testing.T) {
 	if link := filepath.Join(t.TempDir(), "link"); os.Symlink(module, link) == nil {
 		t.Chdir(link)
 	}
-	t.Chdir(filepath.Join(os.Getenv("PWD"), "users/shop"))
+	t.Chdir(filepath.Join(os.Getenv("PWD"), "users", "shop"))
 	for _, line := range []string{"-dir ../remote Billing", "-exact Billing"} { // one interface may have several outputs
 		if messages := execute(t, 0, line); messages != "" {
 			t.Errorf("%s: %s", line, messages)
 		}
 	}
-	t.Chdir(filepath.Join(os.Getenv("PWD"), "../../orders/shop"))
+	t.Chdir(filepath.Join(os.Getenv("PWD"), "..", "..", "orders", "shop"))
 	wantParts(t, execute(t, exitFailure, "-exact Billing"), "users", "shop.Billing.*", "-prefix")
 	wantParts(t, execute(t, 0, "Billing"), "warning: ", "-prefix")
 	if messages := execute(t, 0, "-exact -prefix shop.Billing Billing"); messages != "" {

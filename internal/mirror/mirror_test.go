@@ -21,7 +21,7 @@ type masked string
 
 func (masked) MarshalText() ([]byte, error) { return []byte("****"), nil }
 
-type opaque struct{ hidden int }
+type opaque struct{ _ int }
 
 type (
 	pair       struct{ A, B int }
