@@ -15,7 +15,7 @@ import (
 )
 
 // TestNestedCallOfWorkerForAnonymousClient has a client without a name, like a node that calls on its own behalf. Only
-// the node is exempt from the entry authorizer.
+// the worker's own node is exempt from the entry authorizer.
 func TestNestedCallOfWorkerForAnonymousClient(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		authorizer := mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
@@ -35,7 +35,8 @@ func TestNestedCallOfWorkerForAnonymousClient(t *testing.T) {
 			client  *mpreg.Client
 			allowed bool
 		}{
-			{"another node", c.Node(0).Server().Client(), true},
+			{"the worker's node", c.Node(1).Server().Client(), true},
+			{"another node", c.Node(0).Server().Client(), false},
 			{"an anonymous client of another node", c.Node(0).Client(mpreg.WithoutDiscovery()), false},
 		} {
 			result := testkit.Later(func() (mpreg.Value, error) { return row.client.Call(t.Context(), "work") })

@@ -50,7 +50,7 @@ func TestNestedCalls(t *testing.T) {
 	}
 }
 
-// TestNestedCallOfWorkerForNode has a worker make a nested call for a node itself, whose calls no entry check applies to.
+// TestNestedCallOfWorkerForNode has a worker make a nested call for a node itself, which is no caller in the access file.
 func TestNestedCallOfWorkerForNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newGuardedCluster(t, 2, entry("worker", "worker", "offer = true")+entry("app", "app", "call = ['work']"))

@@ -53,3 +53,19 @@ func TestWaitingCallAfterLossOfForbiddenReplica(t *testing.T) {
 		wantOutcomes(t, "the stopped replica had a forbidden resource", waiting(european), "permission_denied")
 	})
 }
+
+func TestOptionalCommandDoesNotWaitForPermittedReplica(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"us", "eu"})
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		r := mpreg.NewRequest()
+		pay := r.Add("pay").Optional(0, -1)
+		start := time.Now()
+		response, err := waiting(european).Do(t.Context(), r)
+		testkit.Must(t, err)
+		if got, err := mpreg.Get[int](response, pay); got != -1 || time.Since(start) > 0 {
+			t.Errorf("got %d, %v after %v of fake time, want the fallback at once", got, err, time.Since(start))
+		}
+	})
+}
