@@ -103,3 +103,23 @@ func TestRecomputation(t *testing.T) {
 		})
 	}
 }
+
+// TestUnreachableReplicaDelaysCallsOnlyOnce has a replica that storefront can reach only through a limited relay.
+func TestUnreachableReplicaDelaysCallsOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, twoReplicas, enforced, mpregtest.Latency(5*time.Millisecond))
+		s.Partition([]int{storefront, reports, replica, admin}, []int{billing, reports})
+		testkit.Pass(time.Minute)
+		failed := 0
+		for key := range 100 {
+			client := s.own(storefront).With(mpreg.Timeout(time.Second), mpreg.Key(key))
+			if _, err := mpreg.Call[string](t.Context(), client, "charge", ""); err != nil {
+				failed++
+			}
+			testkit.Pass(100 * time.Millisecond)
+		}
+		if failed > 2 { // those that wait for the replica to dial
+			t.Errorf("%d of 100 calls failed", failed)
+		}
+	})
+}
