@@ -25,6 +25,9 @@ func TestExactCallsEqualDirectCalls(t *testing.T) {
 	for i := range services {
 		name := fmt.Sprint("Service", i)
 		a, b, result := g.newType(3), g.newStruct(3), g.newType(3)
+		if i == 0 {
+			result = randomType{text: "[]**Time"} // the inner pointer has the method IsZero, which must not omit it
+		}
 		fmt.Fprintf(&declarations, "type %s = service[%s, %s, %s]\n", name, a.text, b.text, result.text)
 		if a.refused || b.refused || result.refused {
 			refused = append(refused, name)
