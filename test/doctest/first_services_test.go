@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"os"
+	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -26,13 +27,23 @@ func TestFirstServices(t *testing.T) {
 	}
 	declare := page.section(t, "Declare the services")
 	save(declare)
-	run(t, "sh", "-ec", strings.Replace(declare.block(t, "sh"), "go mod tidy", "go list -deps . tool", 1)) // see enterModule
+	compile(t, strings.Replace(declare.block(t, "sh"), "go mod tidy", "go list -deps . tool", 1)) // see enterModule
 	save(page)
-	run(t, "go", "build", "-ldflags=-s", "-o", "bin/shop")
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -vet=off")                  // it would analyze all dependencies first
+	compile(t, "go build -ldflags=-s -o bin/shop; go test -c -o bin/test") // so that the page's go test has little left to build
 
 	page.text = strings.ReplaceAll(page.text, "go run . ", "bin/shop ") // go run does not forward signals
 	terminals(t, page.section(t, "Run them").block(t, "sh"), os.Interrupt)
 	awaitNode(t, os.Getenv("MPREG_URL"))
 	session(t, page.section(t, "Run them"))
 	session(t, page.section(t, "Test a crash"))
+}
+
+// compile runs shell commands that build programs. Unlike run, it has no time limit of its own, because a build with empty caches
+// on a busy machine can take minutes.
+func compile(t *testing.T, commands string) {
+	t.Helper()
+	if out, err := exec.CommandContext(t.Context(), "sh", "-ec", commands).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", commands, err, out)
+	}
 }
