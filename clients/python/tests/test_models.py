@@ -185,6 +185,19 @@ class ValidatorInputTest(unittest.TestCase):
             got = convert(model_of(binary | text), {"f": {"tag": tag, "f": "YWJj"}})
             self.assertEqual(got.f, text(tag=tag, f="YWJj"))
 
+    @needs_pydantic(8, "a union that counts the fields of its members")
+    def test_union_with_a_recursive_member_that_accepts_any_object(self):
+        class Leaf(BaseModel):
+            data: bytes
+
+        class Node(BaseModel):
+            key: bytes = b""
+            children: "list[Node | Leaf]" = []
+
+        inner = {"key": "/g==", "added_later": 1, "children": [{"data": "/w=="}]}
+        got = convert(Node, {"children": [inner, {"data": "/Q=="}, {}]})
+        self.assertEqual(got.children, [Node(key=b"\xfe", children=[Leaf(data=b"\xff")]), Leaf(data=b"\xfd"), Node()])
+
     def test_bytes_in_a_set_of_models(self):
         class Key(BaseModel, frozen=True):
             f: bytes
