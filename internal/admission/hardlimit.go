@@ -12,7 +12,7 @@ import (
 
 // This file has the rule that keeps a process below its hard memory limit: work may take memory if the process, as
 // measured, has that much free besides a margin. [Controller.fits] is the rule. The rest of this file applies it to what
-// arrives at a node, and hardlimit_running.go applies it to the calls that have been admitted.
+// arrives at a node. hardlimit_running.go and hardlimit_copy.go apply it to the calls that have been admitted.
 
 const (
 	// requestOverhead is the memory of a request without its message, and that of a connection.
@@ -55,11 +55,13 @@ type hardLimit struct {
 	resumed   atomic.Int64 // the memory of the calls that have just ended their wait; see AwaitRoom
 	unread    atomic.Int64 // the bytes of large results that clients have yet to read
 	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
+
+	copyEnded chan struct{} // holds at most one signal; see awaitCopy
 }
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.
 func (c *Controller) SetHardLimit(gauge Gauge, explicit ExplicitSettings) {
-	c.hard = &hardLimit{gauge: gauge, explicit: explicit}
+	c.hard = &hardLimit{gauge: gauge, explicit: explicit, copyEnded: make(chan struct{}, 1)}
 }
 
 // limitsBytes reports whether the hard limit applies to the bytes of requests and results.
@@ -117,8 +119,8 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	requests := requestOverhead * c.running.Load() // they count twice, because rejecting a flood of them makes garbage too
 	margin := min((c.load(ExplicitSettings{})+requests+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
 	margin -= margin * int64(cl.priority) / 100
-	// A copy allocates its buffer at once, so the reading covers it, unless it waits for a collection. New work leaves
-	// room for all copies nonetheless.
+	// A copy usually allocates its buffer at once, so the reading covers it, unless it waits for a collection. New work
+	// leaves room for all copies nonetheless, and another copy waits for them; see tryCopy.
 	if cl.priority == 0 || r.Collection != nil {
 		cl.pending += c.hard.copying.Load()
 	}
