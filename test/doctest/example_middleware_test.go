@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/embedding.md.
+// These examples back docs/guides/interceptors.md.
 
 func Example_guideInterceptor() {
 	var cfg mpreg.Config
