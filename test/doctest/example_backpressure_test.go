@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back docs/guides/retries.md.
+// These examples back docs/guides/backpressure.md.
 
 func Example_guideConcurrencyLimit() {
 	server, client, stop := serve(mpreg.Config{})
