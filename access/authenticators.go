@@ -19,7 +19,7 @@ import (
 //
 // Calling JWT does not fetch anything. It returns an error if issuedBy or audience is empty, or if
 // the file or URL is invalid. A token's validity period is checked with 30 seconds of tolerance for
-// clock skew. See docs/guides/authentication.md.
+// clock skew. See docs/guides/identity-providers.md.
 //
 // identity maps the claims of a valid token to the caller's identity, or rejects the caller
 // with an error. Unless it sets [mpreg.Identity.Expires], the connection needs a new token when

@@ -13,7 +13,7 @@ import (
 // TestSampleIdentityProvider loads the guide's samples as one file, which contacts no provider.
 func TestSampleIdentityProvider(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "access.toml")
-	text := strings.Join(read(t, "docs/guides/authentication.md").blocks("toml"), "\n")
+	text := strings.Join(read(t, "docs/guides/identity-providers.md").blocks("toml"), "\n")
 	testkit.Must(t, os.WriteFile(name, []byte(text), 0o600))
 	file, err := access.Open(name)
 	testkit.Must(t, err)
