@@ -6,7 +6,7 @@
 //	...
 //	server.Handle("GET /metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 //
-// See docs/operations/monitoring.md for the list of metrics, and the dashboards directory for a
+// See docs/reference/metrics.md for the list of metrics, and the dashboards directory for a
 // Grafana dashboard and alerting rules.
 package mpregprom
 
