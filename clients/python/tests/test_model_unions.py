@@ -1,7 +1,8 @@
 """Within a model, mpreg must decode the bytes of the member of a union that pydantic then chooses."""
 
+import datetime
 import unittest
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from .test_fidelity import convert, needs_pydantic, needs_pydantic_2, pydantic, sent
 from .test_models import model_of
@@ -75,6 +76,67 @@ class RecursiveUnionTest(unittest.TestCase):
         while isinstance(got, Sign):
             got = got.operand
         self.assertEqual(got.data, b"\xff")
+
+    def test_nested_unknown_fields_rule_out_no_member(self):
+        class Meta(BaseModel):
+            owner: str
+
+        class File(BaseModel):
+            meta: Meta
+            data: bytes
+
+        class Folder(BaseModel):
+            children: "list[Folder | File]"
+            meta: Meta
+
+        meta = {"owner": "a", "x": 1, "y": 2}
+        got = convert(Folder, {"meta": meta, "children": [{"meta": meta, "data": "/w=="}]})
+        self.assertEqual(got.children[0].data, b"\xff")
+
+    def test_recursive_member_fits_although_another_knows_more_fields(self):
+        class Leaf(BaseModel):
+            op: Literal["x", "y"]
+            data: str
+            note: str = ""
+
+        class Node(BaseModel):
+            op: Literal["and", "or"]
+            data: bytes = b""
+            children: "list[Node | Leaf]" = []
+
+        got = convert(Node, {"op": "or", "children": [{"op": "and", "data": "/w==", "note": ""}]})
+        self.assertEqual(got.children, [Node(op="and", data=b"\xff")])
+
+    def test_members_that_share_a_field(self):
+        class File(BaseModel):
+            name: str
+            data: bytes
+
+        class Folder(BaseModel):
+            name: str
+            children: "list[Folder | File]" = []
+
+        value = Folder(name="a", children=[Folder(name="b"), File(name="c", data=b"\xff")])
+        self.assertEqual(convert(Folder, sent(value)), value)
+
+    def test_strict_member_takes_a_list_for_its_tuple(self):
+        class Ids(BaseModel, strict=True):
+            ids: tuple[int, ...]
+
+        class Node(BaseModel, strict=True):
+            part: "Ids | Node | None" = None
+            note: Any = None
+
+        self.assertEqual(convert(Node, {"part": {"ids": [1]}}).part, Ids(ids=(1,)))
+        for note in datetime.date(2020, 2, 24), {1: 2}, (1,):  # JSON would change these
+            self.assertEqual(convert(Node, {"note": note}).note, note)
+
+    def test_input_validator_beside_a_strict_union_runs_in_python_mode(self):
+        class Node(BaseModel, strict=True):
+            part: "Node | Blob | None" = None
+            mode: Annotated[str, pydantic.BeforeValidator(lambda _, info: info.mode)]
+
+        self.assertEqual(convert(Node, {"mode": ""}).mode, "python")
 
 
 @needs_pydantic_2
