@@ -12,7 +12,19 @@ import (
 
 // The following methods write a frame with values that the peer can decode; see [wire.FeatureTags].
 
-func (p *Peer) encodeRequest(f *wire.Frame, id uint64, r *wire.Request) (err error) {
+// encodeRequest leaves out the path of a request that is too large with it. The names of nodes must not lower the size of
+// the largest call, and the peer accepts nothing above its limit.
+func (p *Peer) encodeRequest(f *wire.Frame, id uint64, r *wire.Request) error {
+	if err := p.encodeWholeRequest(f, id, r); err != nil {
+		return err
+	}
+	if len(r.Via) == 0 || fits(f, 0, p.remoteHello.Limits.MessageBytes) {
+		return nil
+	}
+	return p.encodeWholeRequest(f, id, r.WithoutPath())
+}
+
+func (p *Peer) encodeWholeRequest(f *wire.Frame, id uint64, r *wire.Request) (err error) {
 	if r.Accept == cborext.BinaryName && p.node == "" {
 		if err := p.checkCoordinator(r); err != nil {
 			return err

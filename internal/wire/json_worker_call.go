@@ -27,7 +27,7 @@ type WorkerCall struct {
 	Traceparent string
 	Headers     map[string]string
 	Caller      *Caller // nil for an anonymous caller
-	Sender      string  // the name of the calling node; may be empty
+	Sender      string  // the name of the calling node; may be empty, and is left out if it does not fit
 	Window      int     // initial credit in stream items; 0 if not streaming
 	WindowBytes int64   // initial credit in bytes; 0 unless the worker has an adaptive window
 	MaxBytes    int64   // maximum message size; 0 means unlimited
@@ -73,15 +73,19 @@ func AppendWorkerCall(dst []byte, c *WorkerCall) (_ []byte, err error) {
 			return nil, c.argumentError(fmt.Sprintf("keyword %q", key), err)
 		}
 	}
-	dst, fits := attached.finish(c.appendContext(append(dst, '}')), start, c.MaxBytes)
+	dst = append(dst, '}')
+	message, fits := attached.finish(c.appendContext(dst, c.Sender), start, c.MaxBytes)
+	if !fits { // the name of a node must not lower the size of the largest call
+		message, fits = attached.finish(c.appendContext(dst, ""), start, c.MaxBytes)
+	}
 	if !fits {
 		return nil, callTooLarge(c.MaxBytes)
 	}
-	return dst, nil
+	return message, nil
 }
 
 // appendContext appends the fields after the arguments, and ends the message.
-func (c *WorkerCall) appendContext(dst []byte) []byte {
+func (c *WorkerCall) appendContext(dst []byte, sender string) []byte {
 	dst = appendStrings(append(dst, `,"results":{},"locs":`...), c.Locs)
 	// Without the field, a worker selects by the call's locs. These may name a resource of the node, and so match
 	// another registration than the one that was authorized.
@@ -102,8 +106,8 @@ func (c *WorkerCall) appendContext(dst []byte) []byte {
 	if c.Traceparent != "" {
 		dst = appendString(append(dst, `,"traceparent":`...), c.Traceparent)
 	}
-	if c.Sender != "" {
-		dst = appendString(append(dst, `,"sender":`...), c.Sender)
+	if sender != "" {
+		dst = appendString(append(dst, `,"sender":`...), sender)
 	}
 	if c.Caller != nil {
 		dst = appendString(append(dst, `,"caller":{"name":`...), c.Caller.Name)

@@ -251,6 +251,22 @@ func TestWorkerCallBound(t *testing.T) {
 	}
 }
 
+func TestWorkerCallOmitsSenderToFit(t *testing.T) {
+	argument, err := codec.Encode(codec.CBOR{}, "text")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, attach := range []bool{false, true} {
+		c := wire.WorkerCall{U: "w1", Function: "f", Args: []codec.Value{argument}, Attach: attach}
+		want, _ := wire.AppendWorkerCall(nil, &c)
+		c.Sender = "storefront"
+		c.MaxBytes = int64(len(want))
+		if got, err := wire.AppendWorkerCall(nil, &c); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("attach=%t: got %q and %v, want %q", attach, got, err, want)
+		}
+	}
+}
+
 // Any call round-trips through its message.
 func TestWorkerCallReadsBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

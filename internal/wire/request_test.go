@@ -210,3 +210,26 @@ func TestTimeout(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestWithoutPath(t *testing.T) {
+	size := func(r *wire.Request) int {
+		var f wire.Frame
+		if err := f.Request(1, r); err != nil {
+			t.Fatal(err)
+		}
+		return f.Size()
+	}
+	for hops, wantVia := range map[uint8][]string{1: {""}, 2: nil} {
+		r := wire.Request{Commands: []wire.Command{{Name: "c", Function: "f"}}, Hops: hops, CallerKey: 128}
+		want := size(&r)
+		r.Via = []string{"storefront"}
+		r.Coordinator = "id"
+		short := r.WithoutPath()
+		if got := size(short); got != want || !cmp.Equal(short.Via, wantVia) {
+			t.Errorf("%d hops: got %d bytes with the path %q, want %d with %q", hops, got, short.Via, want, wantVia)
+		}
+		if size(&r) == want {
+			t.Errorf("%d hops: the original has lost its path, which another peer may have room for", hops)
+		}
+	}
+}
