@@ -54,6 +54,31 @@ func TestWaitingCallAfterLossOfForbiddenReplica(t *testing.T) {
 	})
 }
 
+// TestWaitingCallIgnoresStandbys has a permitted standby, which the caller cannot reach while the forbidden replica runs.
+func TestWaitingCallIgnoresStandbys(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"us", "eu", "eu backup"})
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting(european), "pay") })
+		testkit.Pass(10 * time.Second)
+		c.Node(1).Restart()
+		c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
+		if got := <-call; got.Value != "restarted" {
+			t.Errorf("only the standby runs: got %+v, want the result of the restarted replica", got)
+		}
+	})
+}
+
+func TestWaitingCallAfterLossOfStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"us", "eu backup"})
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		wantOutcomes(t, "the call would be denied even if the standby returned", waiting(european), "permission_denied")
+	})
+}
+
 func TestOptionalCommandDoesNotWaitForPermittedReplica(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, european, _ := startReplicas(t, []string{"us", "eu"})
