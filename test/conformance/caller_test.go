@@ -39,6 +39,7 @@ type endpoint struct {
 	callerScript *script             // of an SDK
 	renewToken   func() string       // replaces token, for an SDK
 	tokenFile    string              // replaces token, for a Go client
+	cert, key    string              // the files of a client certificate, for an SDK's worker
 }
 
 type request struct {

@@ -61,6 +61,7 @@ type message struct {
 	Locs    []string                   `json:"locs,omitempty"`
 	Shard   string                     `json:"shard,omitempty"`
 	Caller  struct{ Name string }      `json:"caller,omitzero"`
+	Sender  string                     `json:"sender,omitempty"`
 
 	// Responses and streams.
 	R        json.RawMessage     `json:"r,omitempty"`

@@ -49,6 +49,16 @@ type settings struct {
 }
 
 func startCluster(t *testing.T, p path, s settings) *cluster {
+	c := startEntry(t, p, s)
+	c.host = c.entry
+	if p.executor != local {
+		c.host = c.addHost()
+	}
+	return c
+}
+
+// startEntry starts a cluster that has only its entry node, and no host yet.
+func startEntry(t *testing.T, p path, s settings) *cluster {
 	c := &cluster{path: p, owner: t}
 	if p.profile == secured {
 		c.ca = testkit.NewCA(t)
@@ -61,22 +71,23 @@ func startCluster(t *testing.T, p path, s settings) *cluster {
 		c.metrics = prometheus.NewRegistry()
 		testkit.Must(t, mpregprom.Register(c.metrics, c.entry.Server))
 	}
-	c.host = c.entry
-	if p.executor != local {
-		c.host = c.addHost()
-	}
 	return c
 }
 
 // addHost adds a worker or a node that provides the functions, whichever the executor calls for.
 func (c *cluster) addHost() host {
-	switch {
-	case c.executor == worker:
-		return startWorker(c.owner, c.endpoint(workerToken), &c.probes)
-	case c.workerScript != nil:
-		return startSDKWorker(c.owner, c.workerScript, c.endpoint(workerToken), &c.probes)
+	if c.executor == local || c.executor == remote {
+		return c.addNode(settings{}, true)
 	}
-	return c.addNode(settings{}, true)
+	return c.addWorker(c.endpoint(workerToken))
+}
+
+// addWorker connects a worker of the executor's kind.
+func (c *cluster) addWorker(e endpoint) host {
+	if c.workerScript != nil {
+		return startSDKWorker(c.owner, c.workerScript, e, &c.probes)
+	}
+	return startWorker(c.owner, e, &c.probes)
 }
 
 func (c *cluster) addNode(s settings, withFunctions bool) *node {

@@ -32,6 +32,7 @@ type goHost interface {
 type callInfo struct {
 	Function string
 	Caller   string
+	Sender   string
 	Headers  map[string]string
 	Locs     []string
 	Shard    string

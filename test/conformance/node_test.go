@@ -64,7 +64,9 @@ func (n *node) serve(t *testing.T) {
 
 func (*node) info(ctx context.Context) callInfo {
 	info := mpreg.InfoFromContext(ctx)
-	return callInfo{Function: info.Function, Caller: info.Identity.Name, Headers: info.Headers, Locs: info.Locs, Shard: info.Shard}
+	return callInfo{
+		Function: info.Function, Caller: info.Identity.Name, Sender: info.Sender, Headers: info.Headers, Locs: info.Locs, Shard: info.Shard,
+	}
 }
 
 func (*node) call(ctx context.Context, fun, key string) (any, error) {

@@ -3,6 +3,7 @@ package conformance_test
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/atomicfile"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
@@ -66,4 +68,49 @@ func tenantAtPermittedReplica(c *cell) {
 	for range 5 {
 		c.wantResult(c.do(call("report")), "acme")
 	}
+}
+
+func limitedNode(c *cell) {
+	// The provider dials the entry node, and knows it by its certificate. A token would take precedence.
+	c.cluster = startEntry(c.T, c.path, settings{options: []mpreg.ServerOption{mpreg.WithToken("")}})
+	c.addProviderThatAllows(c.nameOf("block"))
+	c.connect(c.endpoint(callerToken))
+
+	allowed, denied := c.newProbe(), c.newProbe()
+	_, running := c.startRunning(call("block", allowed.key), allowed)
+	info := running.host.info(running.ctx)
+	c.wantJSON(info.Sender, "storefront")
+	c.wantJSON(info.Caller, callerToken)
+	c.wantError(c.do(call("record", denied.key, nil)), mpreg.PermissionDenied, no)
+	c.wantRuns(denied, 0)
+}
+
+// addProviderThatAllows adds a node that runs the functions, or has their worker. Its access file names the entry node
+// storefront, and limits it to one function.
+func (c *cell) addProviderThatAllows(function string) {
+	text := fmt.Sprintf("[[caller]]\nname = 'storefront'\ncertificate = 'CN=node'\nnode = true\nnode_call = [%q]\n", function) +
+		"[[caller]]\nname = 'worker'\noffer = true\n" + tokenLine(workerToken)
+	c.accessPath = filepath.Join(c.TempDir(), "provider.toml")
+	testkit.Must(c, os.WriteFile(c.accessPath, []byte(text), 0o600))
+	var err error
+	c.accessFile, err = access.Open(c.accessPath)
+	testkit.Must(c, err)
+	provider := c.startNode(settings{config: mpreg.Config{Unreachable: true, TLSClientCA: c.ca.File}}, c.executor == remote)
+	c.host = provider
+	if c.executor != remote {
+		c.host = c.addWorker(c.mutualEndpoint(provider))
+	}
+	c.awaitCatalogs()
+}
+
+// mutualEndpoint returns a worker's way to n, which requires a client certificate.
+func (c *cell) mutualEndpoint(n *node) endpoint {
+	e := c.endpoint(workerToken)
+	e.urls = []string{n.URL()}
+	e.node = n.Server
+	e.cert, e.key = c.ca.Issue("worker")
+	pair, err := tls.LoadX509KeyPair(e.cert, e.key)
+	testkit.Must(c, err)
+	e.tls.Certificates = []tls.Certificate{pair}
+	return e
 }

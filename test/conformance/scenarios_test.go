@@ -163,6 +163,7 @@ var scenarios = []scenario{
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/reload", replacedToken, "A token that a reload has replaced starts no call, while its running calls continue."},
 	{"access/tenant", tenantAtPermittedReplica, "A call goes to a replica that its caller may use, where the function reads a nested claim."},
+	{"access/node-call", limitedNode, "A function sees which node has called it, and is not executed unless `node_call` permits that node."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},
@@ -346,4 +347,5 @@ var exclusions = []exclusion{
 		[]string{"graph/http-status"},
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "The scenario uses the Go client's API.",
 	},
+	{[]string{"access/node-call"}, []string{local}, "The call comes through no other node."},
 }

@@ -226,7 +226,9 @@ func errorAnswer(err error) message {
 
 func (w *jsonWorker) info(ctx context.Context) callInfo {
 	call := ctx.Value(workerCallKey{}).(*workerCall)
-	return callInfo{Function: call.Command, Caller: call.Caller.Name, Headers: call.Headers, Locs: call.Locs, Shard: call.Shard}
+	return callInfo{
+		Function: call.Command, Caller: call.Caller.Name, Sender: call.Sender, Headers: call.Headers, Locs: call.Locs, Shard: call.Shard,
+	}
 }
 
 // call ignores the cancellation of ctx, because the node must end the nested call by itself.

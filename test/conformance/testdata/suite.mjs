@@ -25,8 +25,9 @@ export function ask(object, op, value) {
   return new Promise((resolve) => replies.set(lastID, resolve));
 }
 
-export function connect({ urls, token, ca }) {
-  return new Cluster(urls, ca ? { cbor, token, tls: { ca: readFileSync(ca) } } : { cbor });
+export function connect({ urls, token, ca, cert, key }) {
+  const identity = cert ? { cert: readFileSync(cert), key: readFileSync(key) } : {};
+  return new Cluster(urls, ca ? { cbor, token, tls: { ca: readFileSync(ca), ...identity } } : { cbor });
 }
 
 /** Performs the test's operations until the input ends. */

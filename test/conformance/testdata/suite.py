@@ -33,8 +33,13 @@ async def ask(target, op, value):
     return await asyncio.wrap_future(invoke(target, op, value))
 
 
-def connection_options(token, ca):
-    return {"token": token, "ssl": ssl.create_default_context(cafile=ca)} if ca else {}
+def connection_options(token, ca, cert="", key=""):
+    if not ca:
+        return {}
+    context = ssl.create_default_context(cafile=ca)
+    if cert:
+        context.load_cert_chain(cert, key)
+    return {"token": token, "ssl": context}
 
 
 async def _perform(operations, line):

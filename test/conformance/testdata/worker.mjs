@@ -39,7 +39,7 @@ function probedFunctions(worker) {
   async function enter(call, key) {
     const run = ++lastRun;
     const report = (op, more) => suite.ask(worker, op, { key, run, ...more });
-    const info = { function: call.command, caller: call.caller?.name, headers: call.headers };
+    const info = { function: call.command, caller: call.caller?.name, sender: call.sender, headers: call.headers };
     const printed = inspect(call, { maxStringLength: 100 });
     await report("enter", { info, printed, timeout_ms: call.timeout_ms });
     aborted(call.signal).then(() => report("canceled"));

@@ -39,7 +39,12 @@ class Run:
     def __init__(self, worker, key):
         self.report = lambda op, **more: suite.invoke(worker, op, {"key": key, "run": self.id, **more})
         self.id, self.call = next(run_ids), mpreg.current_call()
-        info = {"function": self.call.function, "caller": mpreg.caller().get("name"), "headers": {**self.call.headers}}
+        info = {
+            "function": self.call.function,
+            "caller": mpreg.caller().get("name"),
+            "sender": self.call.sender,
+            "headers": {**self.call.headers},
+        }
         printed = repr([self.call, mpreg.caller(), mpreg.cluster()])
         self.entered = self.report("enter", info=info, printed=printed, timeout_ms=1000 * (self.call.timeout or 0))
 
@@ -221,10 +226,11 @@ class Workers:
     def __init__(self):
         self.workers, self.tasks = {}, {}
 
-    async def serve(self, worker, marker, urls, token, ca):
+    async def serve(self, worker, marker, urls, token, ca, cert, key):
         functions = [*pure_functions(), *failing_functions(worker), *probed_functions(worker), *input_functions(worker)]
         functions.append(mpreg.function(name=marker)(lambda: None))
-        self.workers[worker] = mpreg.Worker(*urls, functions=functions, **suite.connection_options(token, ca))
+        options = suite.connection_options(token, ca, cert, key)
+        self.workers[worker] = mpreg.Worker(*urls, functions=functions, **options)
         self.tasks[worker] = [asyncio.create_task(self.workers[worker].serve())]
 
     async def drain(self, worker):
