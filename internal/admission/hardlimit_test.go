@@ -322,6 +322,36 @@ func TestCopyWaitsForOthersThatMayNotHaveAllocated(t *testing.T) {
 	}
 }
 
+func TestOnlyCopyDoesNotWaitBesideGarbage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLoadedController(t, 54*mib, admission.ExplicitSettings{})
+		gauge.set(100*mib, mib, nil)
+		testkit.Must(t, c.BeginCopy(result(6*mib), func() { t.Error("the copy waits, although no other can wake it") }))
+	})
+}
+
+func TestCopyThatStopsWaitingCountsOnlyIfItFits(t *testing.T) {
+	const size = 6 * mib
+	for freeMiB, fits := range map[int64]bool{41: true, 30: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c, gauge := newLoadedController(t, 54*mib, admission.ExplicitSettings{})
+			gauge.setFree(41 * mib)
+			testkit.Must(t, c.BeginCopy(result(size), nil)) // it never ends
+			want := c.Footprint()
+			err := c.BeginCopy(result(size), func() { gauge.setFree(freeMiB * mib) })
+			if err == nil {
+				c.EndCopy(size)
+			}
+			if (err == nil) != fits {
+				t.Errorf("%d MiB free: got the error %v, want a rejection: %v", freeMiB, err, !fits)
+			}
+			if got := c.Footprint(); got != want {
+				t.Errorf("%d MiB free: after the copy, the footprint is %d, want %d", freeMiB, got, want)
+			}
+		})
+	}
+}
+
 func TestEveryWaitingCopyGetsItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, waiting = 6 * mib, 3
