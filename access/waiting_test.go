@@ -70,6 +70,21 @@ func TestWaitingCallIgnoresStandbys(t *testing.T) {
 	})
 }
 
+func TestWaitingCallBesideForbiddenStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, european, _ := startReplicas(t, []string{"us backup", "eu"})
+		testkit.Must(t, c.Node(1).Stop())
+		c.WaitConverged()
+		call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting(european), "pay") })
+		testkit.Pass(10 * time.Second)
+		c.Node(1).Restart()
+		c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
+		if got := <-call; got.Value != "restarted" {
+			t.Errorf("got %+v, want the result of the restarted replica", got)
+		}
+	})
+}
+
 func TestWaitingCallAfterLossOfStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, european, _ := startReplicas(t, []string{"us", "eu backup"})
