@@ -3,7 +3,7 @@
 import dataclasses
 import unittest
 from collections.abc import Iterable
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 from .test_fidelity import PYDANTIC, needs_pydantic_2, pydantic, sent
 from .test_models import CODECS, in_json, model_of, received
@@ -46,6 +46,19 @@ class MaskBesideBytesTest(unittest.TestCase):
                 (tuple[Masked, scan], ("1234", scan(f=IMAGE)), ["****", {"f": image}]),
             ):
                 self.assertEqual(received(model_of(annotation)(f=value), codec), {"f": want})
+
+    def test_field_with_an_alias(self):
+        field = pydantic.Field(serialization_alias="cardScan")
+        model = pydantic.create_model("Model", card_scan=(tuple[Masked, bytes], field))
+        self.assertEqual(sent(model(card_scan=("1234", IMAGE))), {"cardScan": ["****", SENT["json"]]})
+
+    def test_default_is_not_taken_for_a_schema(self):
+        class Size(NamedTuple):
+            width: int
+            height: int
+
+        model = pydantic.create_model("Model", scan=(tuple[Masked, bytes], ...), size=(Size, Size(4, 3)))
+        self.assertEqual(sent(model(scan=("1234", IMAGE))), {"scan": ["****", SENT["json"]], "size": [4, 3]})
 
     def test_text_of_other_bytes_is_not_encoded_again(self):
         upper = Annotated[bytes, in_json(lambda data: data.upper())]

@@ -148,6 +148,10 @@ class PreparationTest(unittest.TestCase):
 
         self.assertEqual(convert(Node, {"children": [{"key": "/w=="}]}).children, {Node(key=b"\xff")})
 
+    def test_text_stays_text_in_a_union_that_takes_it(self):
+        for other, text in (datetime.date, "2020-02-24"), (bytes, "hello"):  # JSON mode would choose the first member
+            self.assertEqual(convert(model_of(other | str), {"f": text}).f, text)
+
     def test_name_does_not_replace_the_alias_beside_it(self):
         model = pydantic.create_model("Model", n=(int, Field(validation_alias="i")))
         self.assertEqual(convert(model, {"n": 1, "i": 2}).n, 2)
