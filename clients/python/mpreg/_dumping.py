@@ -1,4 +1,4 @@
-"""Calls the serializers of pydantic 2. In JSON mode, it also writes bytes that are not UTF-8, which pydantic rejects.
+"""Calls the serializers of pydantic 2, whose JSON mode rejects bytes that are not UTF-8.
 
 mpreg needs that mode to apply a serializer, such as a mask, and an image may be beside the masked field.
 """
@@ -15,16 +15,16 @@ from ._nested import leaves
 NOT_SCHEMAS = ("metadata", "default", "serialization", "config", "expected", "members", "json_schema_input_schema")
 
 
-def to_python(owner: Any, value: Any, **options: Any) -> Any:
+def to_python(owner: Any, value: Any, binary_as_base64: bool = False, **options: Any) -> Any:
     """Dumps a value with the serializer of owner, which is a class or a TypeAdapter."""
     serializer = getattr(owner, "__pydantic_serializer__", None) or owner.serializer
     try:
         return serializer.to_python(value, by_alias=True, **options)
     except ValueError:
-        parts = list(leaves(value))
+        parts = list(leaves(value)) if binary_as_base64 else []
         has_bytes = any(isinstance(part, bytes) for part in parts)
         is_used_up = any(isinstance(part, Iterator) for part in parts)
-        if options.get("mode") != "json" or not has_bytes or is_used_up:
+        if not has_bytes or is_used_up:
             raise
     return _base64_serializer(owner).to_python(value, by_alias=True, **options)
 

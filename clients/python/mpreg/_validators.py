@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from typing import Annotated, Any
 
 from . import _serializers
-from ._nested import SCALARS
 
 Validator = Callable[[Any], Any]
 
@@ -180,13 +179,6 @@ def validate(from_python: Validator, from_json: Validator, value: Any) -> Any:
         if not _survives_json(value):
             raise
     return from_json(importlib.import_module("pydantic_core").to_json(value))
-
-
-def is_json(value: Any) -> bool:
-    """Reports whether a value has only the types that decoding JSON gives."""
-    if type(value) is dict:
-        return all(type(key) is str and is_json(part) for key, part in value.items())
-    return all(map(is_json, value)) if type(value) is list else type(value) in SCALARS
 
 
 def _survives_json(value: Any) -> bool:

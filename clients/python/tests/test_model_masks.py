@@ -35,6 +35,18 @@ class MaskBesideBytesTest(unittest.TestCase):
                 got = received(Payment(card="1234", image=IMAGE), codec)
                 self.assertEqual(got, {"card": "****", "image": SENT[codec]})
 
+    def test_serializer_that_ignores_the_mode_gets_bytes(self):
+        class Scan(BaseModel):
+            image: bytes
+
+            @model_serializer(mode="wrap")
+            def add_size(self, default, info):
+                fields = default(self)
+                return fields | {"size": len(fields["image"])}
+
+        with self.assertLogs("mpreg"):
+            self.assertEqual(sent(Scan(image=IMAGE)), {"image": SENT["json"], "size": len(IMAGE)})
+
     def test_parts_of_one_field(self):
         record = dataclasses.make_dataclass("Record", [("card", Masked), ("image", bytes)])
         scan = model_of(bytes)

@@ -131,12 +131,15 @@ class RecursiveUnionTest(unittest.TestCase):
         for note in datetime.date(2020, 2, 24), {1: 2}, (1,):  # JSON would change these
             self.assertEqual(convert(Node, {"note": note}).note, note)
 
-    def test_input_validator_beside_a_strict_union_runs_in_python_mode(self):
+    def test_text_stays_text_beside_a_strict_union(self):
         class Node(BaseModel, strict=True):
             part: "Node | Blob | None" = None
-            mode: Annotated[str, pydantic.BeforeValidator(lambda _, info: info.mode)]
+            body: bytes | str
+            when: datetime.datetime | str
+            extra: Blob | dict[str, int]
 
-        self.assertEqual(convert(Node, {"mode": ""}).mode, "python")
+        value = {"body": "test", "when": "2020", "extra": {"n": 1}}
+        self.assertEqual(convert(Node, value), Node(**value))
 
 
 @needs_pydantic_2
