@@ -9,7 +9,7 @@ import importlib
 from collections.abc import Callable, Iterable
 from typing import Annotated, Any
 
-from . import _serializers
+from . import _forms, _serializers
 
 Validator = Callable[[Any], Any]
 
@@ -26,7 +26,7 @@ class Compiled:
     parses: bool = False  # validate reads that form, so that text need not be base64
     decodes_bytes: bool = False  # validate decodes even bytes, as for pydantic.Base64Bytes
     written: Callable[[dict[str, Any]], dict[str, Any]] = dict  # returns what write makes of a JSON Schema
-    bytes_form: _serializers.BytesForm | None = None
+    bytes_form: _forms.BytesForm | None = None
 
 
 def has_rules(marked: Any) -> bool:
@@ -96,8 +96,8 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
         if all(map(_is_for_version_1, marked)):
             return Compiled(on_copy(_version_1_validator(pydantic, annotation)))
         adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
-        reader = _serializers.SchemaReader(adapter.core_schema)
-        if encoded := any(map(_serializers.has_encoder, reader.nodes(adapter.core_schema))):
+        reader = _forms.SchemaReader(adapter.core_schema)
+        if encoded := any(map(_forms.has_encoder, reader.nodes(adapter.core_schema))):
             adapter = _adapter(annotation, "utf8")  # or the bytes would be encoded twice
         schema = adapter.core_schema
         core = _keeping_undeclared_keys(schema)
@@ -106,7 +106,7 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
     except Exception:  # building a schema runs the annotation's own code
         return None
     form = reader.form(schema, {})
-    forms = _serializers.Forms(form, {}, encoders=reader.encoders(schema, deep=True))
+    forms = _forms.Forms(form, {}, encoders=reader.encoders(schema, deep=True))
     write = functools.partial(_serializers.dump_annotated, adapter, forms) if form > form.NESTED else None
     element = next(node for node in reader.nodes(schema.get("schema", schema)) if "items_schema" in node)
     written = functools.partial(reader.written, element["items_schema"][0], config={})
@@ -119,7 +119,7 @@ def _keeping_undeclared_keys(schema: Any) -> Any:
     pydantic's own setting for that would also turn the unknown fields of a dataclass into attributes.
     """
     schema = _copied(schema)  # models share its nodes
-    for node in _serializers.SchemaReader(schema).nodes(schema):
+    for node in _forms.SchemaReader(schema).nodes(schema):
         is_configured = node.get("extra_behavior") == "forbid" or node.get("config", {}).get("extra_fields_behavior")
         if node["type"] == "typed-dict" and not is_configured:
             node["extra_behavior"] = "allow"
