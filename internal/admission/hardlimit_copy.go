@@ -35,11 +35,13 @@ func (c *Controller) BeginCopy(v Value, beforeWait func()) error {
 // so hundreds of copies could pass on the same free memory and then allocate together.
 func (c *Controller) tryCopy(v Value, r memlimit.Reading) bool {
 	cl := v.claim()
-	cl.besideGarbage = true          // what looks like garbage may be the finished copies, which their calls have yet to charge
-	isChecked := r.Collection != nil // checkRunning has then left room for the others
+	cl.besideGarbage = true // what looks like garbage may be finished copies that have yet to be charged
+	// Before a collection, checkRunning has left room for the others already.
+	mayWait := c.limitsBytes() && r.Collection == nil
 	for {
 		cl.pending = c.hard.copying.Load()
-		if cl.pending > 0 && !isChecked && c.limitsBytes() && !c.fitsReading(cl, r) {
+		// A waiting call lets other functions build their values, so it does not wait for a negligible amount.
+		if mayWait && cl.pending >= r.Negligible() && !c.fitsReading(cl, r) {
 			return false
 		}
 		if c.hard.copying.CompareAndSwap(cl.pending, cl.pending+v.Size) {

@@ -194,6 +194,10 @@ func (c *Controller) LearnResult(payer Payer, result Result) {
 	if !large && c.expectsSmall(payer.Quota, key) {
 		return
 	}
+	if large { // The result has yet to be charged, so the gauge would take it for garbage while it queues for the lock.
+		c.AddUncharged(result.Size)
+		defer c.AddUncharged(-result.Size)
+	}
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	if r := result.Reservation; r != nil {
@@ -229,6 +233,10 @@ func (c *Controller) LearnResult(payer Payer, result Result) {
 // estimate applies to the clients that have no results of their own.
 func (c *Controller) RaiseResultEstimate(function string, size int64) {
 	key := keyOf(function)
+	// The result does not count as load yet. If its call queued for the lock, all other calls could build theirs unseen.
+	if e, _ := c.results.sizes.get(key); e.size >= size {
+		return
+	}
 	c.results.mu.Lock()
 	defer c.results.mu.Unlock()
 	e, _ := c.results.sizes.get(key)
