@@ -41,7 +41,7 @@ func (c *Controller) tryCopy(v Value, r memlimit.Reading) bool {
 	for {
 		cl.pending = c.hard.copying.Load()
 		// A waiting call lets other functions build their values, so it does not wait for a negligible amount.
-		if mayWait && cl.pending >= r.Negligible() && !c.fitsReading(cl, r) {
+		if mayWait && cl.pending > r.Negligible() && !c.fitsReading(cl, r) {
 			return false
 		}
 		if c.hard.copying.CompareAndSwap(cl.pending, cl.pending+v.Size) {
