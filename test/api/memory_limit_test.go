@@ -5,6 +5,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -50,6 +51,7 @@ func oneItem[T any](item T) iter.Seq2[T, error] {
 
 // newLimitedNode returns a node whose function "nested" calls another of its functions, so that two requests are running.
 func newLimitedNode(t *testing.T, cfg mpreg.Config, log *slog.Logger) *mpregtest.Cluster {
+	debug.FreeOSMemory() // the untouched buffers of earlier tests would count as free memory, even under tinyLimit
 	large := strings.Repeat("x", 100<<10)
 	return mpregtest.NewCluster(t, 1,
 		mpregtest.Config(func(_ int, c *mpreg.Config) {
