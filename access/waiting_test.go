@@ -54,35 +54,27 @@ func TestWaitingCallAfterLossOfForbiddenReplica(t *testing.T) {
 	})
 }
 
-// TestWaitingCallIgnoresStandbys has a permitted standby, which the caller cannot reach while the forbidden replica runs.
+// TestWaitingCallIgnoresStandbys restarts node 1, which has the only permitted replica that is not a standby.
 func TestWaitingCallIgnoresStandbys(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, european, _ := startReplicas(t, []string{"us", "eu", "eu backup"})
-		testkit.Must(t, c.Node(1).Stop())
-		c.WaitConverged()
-		call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting(european), "pay") })
-		testkit.Pass(10 * time.Second)
-		c.Node(1).Restart()
-		c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
-		if got := <-call; got.Value != "restarted" {
-			t.Errorf("only the standby runs: got %+v, want the result of the restarted replica", got)
-		}
-	})
-}
-
-func TestWaitingCallBesideForbiddenStandby(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, european, _ := startReplicas(t, []string{"us backup", "eu"})
-		testkit.Must(t, c.Node(1).Stop())
-		c.WaitConverged()
-		call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting(european), "pay") })
-		testkit.Pass(10 * time.Second)
-		c.Node(1).Restart()
-		c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
-		if got := <-call; got.Value != "restarted" {
-			t.Errorf("got %+v, want the result of the restarted replica", got)
-		}
-	})
+	for name, replicas := range map[string][]string{
+		"permitted standby": {"us", "eu", "eu backup"}, // the caller cannot reach it while the forbidden replica runs
+		"forbidden standby": {"us backup", "eu"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, european, _ := startReplicas(t, replicas)
+				testkit.Must(t, c.Node(1).Stop())
+				c.WaitConverged()
+				call := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), waiting(european), "pay") })
+				testkit.Pass(10 * time.Second)
+				c.Node(1).Restart()
+				c.Node(1).Server().MustRegister("pay", func() string { return "restarted" }, "eu")
+				if got := <-call; got.Value != "restarted" {
+					t.Errorf("got %+v, want the result of the restarted replica", got)
+				}
+			})
+		})
+	}
 }
 
 func TestWaitingCallAfterLossOfStandby(t *testing.T) {
