@@ -24,7 +24,9 @@ const Charge mpreg.Def[func(context.Context, string, Money) (string, error)] = "
 const Count mpreg.Def[func(context.Context, ...int) iter.Seq2[int, error]] = "count"
 func f(ctx context.Context, s *mpreg.Server, r *mpreg.Registry, c *mpreg.Client) {`
 
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f", "{{.ImportPath}}={{.Export}}", "github.com/mpreg/mpreg").Output()
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-export", "-f", "{{.ImportPath}}={{.Export}}", "github.com/mpreg/mpreg")
+	list.Stderr = t.Output()
+	out, err := list.Output()
 	testkit.Must(t, err)
 	exports := make(map[string]string)
 	for line := range strings.Lines(string(out)) {
