@@ -7,8 +7,11 @@ package memlimit
 
 import (
 	"cmp"
+	"embed"
 	"io/fs"
+	"os"
 	"path"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -36,6 +39,15 @@ type hierarchy struct {
 var hierarchies = []hierarchy{
 	{"", "sys/fs/cgroup", "memory.max", []string{"anon ", "shmem ", "sock "}},
 	{"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes", []string{"total_rss ", "total_shmem "}},
+}
+
+// SystemRoot returns the file system that has /proc and /sys. On Windows it is empty, because such paths would be on the
+// current drive, where they say nothing about this process.
+func SystemRoot() fs.FS {
+	if runtime.GOOS == "windows" {
+		return embed.FS{}
+	}
+	return os.DirFS("/")
 }
 
 // Cgroups returns the limits of this process's cgroup and of its parents. Their usage includes the other processes in

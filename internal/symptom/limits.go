@@ -2,7 +2,6 @@ package symptom
 
 import (
 	"fmt"
-	"os"
 	"strconv"
 	"time"
 
@@ -39,7 +38,7 @@ type resource struct {
 }
 
 func (m *Monitor) resources() []resource {
-	cfg, root := &m.Node.Config, os.DirFS("/")
+	cfg, root := &m.Node.Config, memlimit.SystemRoot()
 	running, bytes := m.Admission.Usage()
 	list := []resource{
 		{"memory", "Memory", " MiB", mebibytes(closest(memlimit.Cgroups(root)))},
