@@ -12,7 +12,7 @@ import (
 
 // This file has the rule that keeps a process below its hard memory limit: work may take memory if the process, as
 // measured, has that much free besides a margin. [Controller.fits] is the rule. The rest of this file applies it to what
-// arrives at a node. hardlimit_running.go and hardlimit_copy.go apply it to the calls that have been admitted.
+// arrives at a node. The other hardlimit files apply it to the calls that have been admitted.
 
 const (
 	// requestOverhead is the memory of a request without its message, and that of a connection.
@@ -39,6 +39,7 @@ const (
 // A Gauge measures the memory of the process; see [memlimit.Gauge].
 type Gauge interface {
 	Read(footprint, size int64) memlimit.Reading
+	ReadBlocking(footprint, size int64) memlimit.Reading
 	Measure() memlimit.Reading
 	Recount()
 }
@@ -53,15 +54,21 @@ type hardLimit struct {
 
 	copying   atomic.Int64 // the bytes of values that are being encoded or decoded; see BeginCopy
 	resumed   atomic.Int64 // the memory of the calls that have just ended their wait; see AwaitRoom
+	building  atomic.Int64 // the memory of items that are being built, and of values that wait for a copy; see BeginItem
 	unread    atomic.Int64 // the bytes of large results that clients have yet to read
 	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
 
 	copyEnded chan struct{} // holds at most one signal; see awaitCopy
+	itemEnded chan struct{} // the same for awaitRoomForItem
+	itemTurn  chan struct{} // full while a stream is first in line; see BeginItem
 }
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.
 func (c *Controller) SetHardLimit(gauge Gauge, explicit ExplicitSettings) {
-	c.hard = &hardLimit{gauge: gauge, explicit: explicit, copyEnded: make(chan struct{}, 1)}
+	c.hard = &hardLimit{
+		gauge: gauge, explicit: explicit,
+		copyEnded: make(chan struct{}, 1), itemEnded: make(chan struct{}, 1), itemTurn: make(chan struct{}, 1),
+	}
 }
 
 // limitsBytes reports whether the hard limit applies to the bytes of requests and results.

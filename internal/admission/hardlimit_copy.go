@@ -8,8 +8,9 @@ import (
 
 // This file applies the rule of hardlimit.go to encoding and decoding, which double the memory of a value.
 
-// maxCopyWait limits how long a copy waits for others. Copies need only processor time, unless a marshal method blocks.
-const maxCopyWait = 5 * time.Second
+// maxMemoryWait limits how long a copy or a stream item waits for others. They need only processor time, unless a marshal
+// method blocks.
+const maxMemoryWait = 5 * time.Second
 
 // BeginCopy is like CheckValue for a value that will be encoded or decoded. If garbage or other copies are in the way,
 // BeginCopy calls beforeWait and waits for them. Unless it fails, the caller must call EndCopy afterwards.
@@ -18,12 +19,21 @@ func (c *Controller) BeginCopy(v Value, beforeWait func()) error {
 		return nil
 	}
 	r, err := c.checkRunning(v)
-	if err == nil && !c.tryCopy(v, r) {
-		beforeWait()
+	if err != nil {
+		return err
+	}
+	counted := c.tryCopy(v, r)
+	if counted && r.Collection == nil {
+		return nil
+	}
+	beforeWait()
+	// Streams must not build further items while finished values pile up here.
+	c.hard.building.Add(v.Size)
+	defer c.hard.releaseItem(v.Size)
+	if !counted {
 		r, err = c.awaitCopy(v)
 	}
-	if err == nil && r.Collection != nil { // v counts already, or the values that wait would pile up unseen
-		beforeWait()
+	if err == nil && r.Collection != nil { // v counts as a copy already, or the values that wait would pile up unseen
 		<-r.Collection
 	}
 	return err
@@ -53,8 +63,8 @@ func (c *Controller) tryCopy(v Value, r memlimit.Reading) bool {
 // awaitCopy repeats checkRunning and tryCopy whenever another copy has ended. Rejecting v instead would fail calls that
 // fit, because most copies in progress have their buffers already.
 func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
-	defer c.hard.wakeCopy() // the next one may fit too
-	timeout := time.After(maxCopyWait)
+	defer signal(c.hard.copyEnded) // the next one may fit too
+	timeout := time.After(maxMemoryWait)
 	for {
 		select {
 		case <-c.hard.copyEnded:
@@ -75,14 +85,14 @@ func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
 func (c *Controller) EndCopy(size int64) {
 	if c.limitsValue(size) {
 		c.hard.copying.Add(-size)
-		c.hard.wakeCopy()
+		signal(c.hard.copyEnded)
 	}
 }
 
-// wakeCopy lets one copy that waits in awaitCopy try again.
-func (h *hardLimit) wakeCopy() {
+// signal wakes one goroutine that waits for ended, or else the next one to do so.
+func signal(ended chan<- struct{}) {
 	select {
-	case h.copyEnded <- struct{}{}:
+	case ended <- struct{}{}:
 	default:
 	}
 }

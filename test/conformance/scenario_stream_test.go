@@ -62,6 +62,28 @@ func streamLargeItem(c *cell) {
 	c.wantJSON(items, []string{strings.Repeat("x", size)})
 }
 
+func streamWithMemoryLimit(c *cell) {
+	const streams, items, size = 3, 4, 128 << 10
+	c.ownCluster(mpreg.Config{MemoryLimitBytes: 1 << 40})
+	last := make(chan json.RawMessage, streams)
+	for range streams {
+		p := c.newProbe()
+		p.floodItemBytes = size
+		r := call("flood", p.key)
+		received := 0
+		r.onItem = func(item json.RawMessage) {
+			received++
+			if received == items {
+				last <- item
+			}
+		}
+		defer c.start(r).cancel()
+	}
+	for range streams {
+		c.wantJSON(testkit.Within(c, "the items of a stream", last), strings.Repeat("x", size))
+	}
+}
+
 func streamConversions(c *cell) {
 	c.wantResult(c.do(call("count", 3, false)), []int{0, 1, 2})
 	c.wantItems(call("add", 1, 2), []int{3})

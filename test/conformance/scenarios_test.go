@@ -121,6 +121,7 @@ var scenarios = []scenario{
 	{"stream/order", streamOrder, "Items arrive in order, once each."},
 	{"stream/long", streamLong, "So they do in a fast stream that is far longer than its first window."},
 	{"stream/large-item", streamLargeItem, "An item may be larger than the window."},
+	{"stream/memory-limit", streamWithMemoryLimit, "Concurrent streams of large items arrive whole on nodes with a memory limit."},
 	{"stream/conversions", streamConversions, "A stream can be read as a list, and a result as a stream."},
 	{"stream/error", streamError, "An error follows the items that preceded it."},
 	{"stream/backpressure", streamBackpressure, "A slow caller stalls its function, and no other call."},
@@ -275,6 +276,10 @@ var exclusions = []exclusion{
 	{
 		[]string{"input-stream/hedge"},
 		[]string{worker, pythonWorker, javascriptWorker}, "A hedge goes to another node, and the workers share one.",
+	},
+	{
+		[]string{"stream/memory-limit"},
+		[]string{pythonWorker, javascriptWorker}, "The worker builds its items outside of the node's memory.",
 	},
 	{
 		[]string{"input-stream/client-interceptor"},

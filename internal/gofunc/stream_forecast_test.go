@@ -1,0 +1,84 @@
+package gofunc_test
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// A forecastRecorder records the predicted size of each item, in KiB.
+type forecastRecorder struct {
+	discarder
+	t         *testing.T
+	predict   func() int64 // the current stream's argument of BeginItem, or nil
+	building  int64        // the prediction for the item that has begun, or 0
+	predicted []int64      // the value of building whenever the function has resumed
+}
+
+func (r *forecastRecorder) BeginItem(_ context.Context, size func() int64) func() {
+	r.predict = size
+	r.building = size() >> 10
+	return func() {
+		if r.building == 0 {
+			r.t.Error("an item has ended twice")
+		}
+		r.building = 0
+	}
+}
+
+func (r *forecastRecorder) BeginCopy(size int64) error {
+	if r.predict != nil && r.predict()>>10 < size>>10 {
+		r.t.Errorf("while an item of %d bytes is encoded, only %d are predicted", size, r.predict())
+	}
+	return nil
+}
+
+func (r *forecastRecorder) Emit(context.Context, codec.Value) error {
+	if r.building != 0 {
+		r.t.Error("an item still counts as being built while it waits for its reader")
+	}
+	return nil
+}
+
+func TestLargeItemsArePredicted(t *testing.T) {
+	r := &forecastRecorder{discarder: discarder{codec.JSON{}}, t: t}
+	var sizes []int
+	f := newFunc(t, func() iter.Seq2[string, error] {
+		return func(yield func(string, error) bool) {
+			for _, kib := range sizes {
+				r.predicted = append(r.predicted, r.building)
+				yield(strings.Repeat("x", kib<<10), nil)
+			}
+			r.predicted = append(r.predicted, r.building)
+		}
+	})
+	// Each stream is predicted from the earlier ones. The last prediction is for an item that does not come.
+	for _, stream := range []struct {
+		name  string
+		sizes []int
+		want  []int64
+	}{
+		{"the first stream", []int{64, 32, 16}, []int64{0, 64, 32, 16}},
+		{"a snapshot and its changes", []int{8, 1, 1}, []int64{64, 32, 0, 0}},
+		{"a header and its rows", []int{1, 64, 1, 32}, []int64{8, 0, 64, 0, 32}},
+		{"small items after a header", []int{1, 1}, []int64{0, 64, 0}},
+		{"only small items", []int{1, 1}, []int64{0, 0, 0}},
+	} {
+		sizes = stream.sizes
+		r.predict = nil
+		r.predicted = nil
+		_, err := f.Call(t.Context(), nil, nil, r)
+		testkit.Must(t, err)
+		if !slices.Equal(r.predicted, stream.want) {
+			t.Errorf("%s: got predictions of %v KiB, want %v", stream.name, r.predicted, stream.want)
+		}
+		if r.building != 0 {
+			t.Errorf("%s: an item still counts after the stream", stream.name)
+		}
+	}
+}
