@@ -156,15 +156,26 @@ func TestServeFollowsItsMemoryLimit(t *testing.T) {
 
 func TestServeObeysTheMemoryLimitSetting(t *testing.T) {
 	testkit.Large(t)
-	for setting, wantLimit := range map[string]bool{"-1": false, "512MiB": true} {
+	for setting, want := range map[string]struct {
+		limit   string // as logged; empty if there is none
+		warning bool
+	}{
+		"-1":         {},
+		"512MiB":     {limit: "536870912"},
+		"2000000000": {limit: "2000000000", warning: true}, // a part of the ulimit is not available
+	} {
 		node := &nodeProcess{Cmd: exec.CommandContext(t.Context(), "prlimit", "--data=2000000000", build(t), "serve", "--port", "0"), t: t}
 		node.Env = append(os.Environ(), "GOMEMLIMIT=", "MPREG_MEMORY_LIMIT_BYTES="+setting)
 		node.Stderr = &node.log
 		testkit.Must(t, node.Start())
 		t.Cleanup(func() { _ = node.Wait() })
 		node.awaitLog("node started")
+		wantLimit := want.limit != ""
 		if wantLimit {
-			node.awaitLog("536870912")
+			node.awaitLog(want.limit)
+		}
+		if got := strings.Contains(node.log.String(), "more than the system allows"); got != want.warning {
+			t.Errorf("with the setting %s, the node has warned: %v, want %v", setting, got, want.warning)
 		}
 		if got := strings.Contains(node.log.String(), "set GOMEMLIMIT"); got != wantLimit {
 			t.Errorf("with the setting %s, the node has set GOMEMLIMIT: %v, want %v", setting, got, wantLimit)
