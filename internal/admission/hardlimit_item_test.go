@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -157,4 +158,50 @@ func TestItemsWaitWhileFinishedValuesPileUp(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestCanceledItemLeavesTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
+		defer blockCopy(t, c, gauge)()
+		first := startBurst(t.Context(), c, 1, itemSize)
+		ctx, cancel := context.WithCancel(t.Context())
+		second := startBurst(ctx, c, 1, itemSize)
+		second.wantBegun(t, "behind another stream", 0)
+		cancel()
+		second.wantBegun(t, "after their cancellation", 1)
+		first.wantBegun(t, "after the cancellation of another stream", 0)
+	})
+}
+
+func TestRejectedCopyDoesNotHoldUpItems(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size = 24 * mib
+		c, gauge := newLoadedController(t, 36*mib, admission.ExplicitSettings{})
+		gauge.setFree(77 * mib)
+		testkit.Must(t, c.BeginCopy(result(size), nil))
+		err := c.BeginCopy(result(size), func() {
+			gauge.setFree(0)
+			c.EndCopy(size)
+		})
+		if err == nil {
+			t.Fatal("got no error for a copy without room, want one")
+		}
+		startBurst(t.Context(), c, 3, itemSize).wantBegun(t, "after the rejection", 2)
+	})
+}
+
+// A samplingGauge is in the middle of a sample, so only ReadBlocking returns the current reading.
+type samplingGauge struct{ *fixedGauge }
+
+func (g samplingGauge) ReadBlocking(int64, int64) memlimit.Reading { return g.fixedGauge.Measure() }
+func (g samplingGauge) Measure() memlimit.Reading                  { return g.Read(0, 0) }
+
+func TestItemsDoNotBeginOnAnOldReading(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
+		c.SetHardLimit(samplingGauge{gauge}, admission.ExplicitSettings{})
+		gauge.current.Unused = 0
+		startBurst(t.Context(), c, 10, itemSize).wantBegun(t, "after garbage has filled the memory", 2)
+	})
 }
