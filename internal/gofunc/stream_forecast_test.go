@@ -2,10 +2,13 @@ package gofunc_test
 
 import (
 	"context"
+	"errors"
+	"io"
 	"iter"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -81,4 +84,50 @@ func TestLargeItemsArePredicted(t *testing.T) {
 			t.Errorf("%s: an item still counts after the stream", stream.name)
 		}
 	}
+}
+
+// A starvedCaller has no memory for a large item, so BeginItem waits until its context is done.
+type starvedCaller struct {
+	discarder
+	waits int
+}
+
+func (c *starvedCaller) BeginItem(ctx context.Context, _ func() int64) func() {
+	c.waits++
+	<-ctx.Done()
+	return nil
+}
+
+func TestReturnReleasesAGoroutineThatWaitsForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFunc(t, func() iter.Seq2[string, error] {
+			return func(yield func(string, error) bool) {
+				go yield(strings.Repeat("x", 64<<10), nil)
+				synctest.Wait()
+			}
+		})
+		c := &starvedCaller{discarder: discarder{codec.JSON{}}}
+		_, err := f.Call(t.Context(), nil, nil, c)
+		testkit.Must(t, err)
+		if c.waits != 1 {
+			t.Errorf("got %d waits for memory, want 1", c.waits)
+		}
+	})
+}
+
+// A goneReader is a caller that takes no more items.
+type goneReader struct{ starvedCaller }
+
+func (*goneReader) Emit(context.Context, codec.Value) error { return io.ErrClosedPipe }
+
+func TestFailedStreamDoesNotWaitForMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFunc(t, func() iter.Seq2[string, error] {
+			return func(yield func(string, error) bool) { yield(strings.Repeat("x", 64<<10), nil) }
+		})
+		c := &goneReader{starvedCaller{discarder: discarder{codec.JSON{}}}}
+		if _, err := f.Call(t.Context(), nil, nil, c); !errors.Is(err, io.ErrClosedPipe) {
+			t.Errorf("got the error %v, want that of Emit", err)
+		}
+	})
 }
