@@ -55,6 +55,14 @@ func TestReadBlockingWaitsForASample(t *testing.T) {
 	}
 }
 
+func TestReadBlockingSamplesTheExactFootprint(t *testing.T) {
+	g, _ := newTestGauge(t, 1<<40)
+	g.ReadBlocking(mib, 1<<50) // the exact footprint is 0
+	if got := g.Read(0, 0).Free - g.Read(mib, 0).Free; got != mib {
+		t.Errorf("after a growth of the footprint, got %d bytes less, want %d", got, mib)
+	}
+}
+
 func TestGaugeFollowsAResize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, limit := newTestGauge(t, 1<<40)
