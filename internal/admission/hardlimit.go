@@ -54,21 +54,19 @@ type hardLimit struct {
 
 	copying   atomic.Int64 // the bytes of values that are being encoded or decoded; see BeginCopy
 	resumed   atomic.Int64 // the memory of the calls that have just ended their wait; see AwaitRoom
-	building  atomic.Int64 // the memory of items that are being built, and of values that wait for a copy; see BeginItem
 	unread    atomic.Int64 // the bytes of large results that clients have yet to read
 	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
 
 	copyEnded chan struct{} // holds at most one signal; see awaitCopy
-	itemEnded chan struct{} // the same for awaitRoomForItem
-	itemTurn  chan struct{} // full while a stream is first in line; see BeginItem
+
+	building     atomic.Int64 // the memory of the stream items that are being built; see BeginItem
+	awaitingCopy atomic.Int64 // the bytes of the values that wait in BeginCopy
+	released     broadcast    // notified when building or awaitingCopy falls
 }
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.
 func (c *Controller) SetHardLimit(gauge Gauge, explicit ExplicitSettings) {
-	c.hard = &hardLimit{
-		gauge: gauge, explicit: explicit,
-		copyEnded: make(chan struct{}, 1), itemEnded: make(chan struct{}, 1), itemTurn: make(chan struct{}, 1),
-	}
+	c.hard = &hardLimit{gauge: gauge, explicit: explicit, copyEnded: make(chan struct{}, 1)}
 }
 
 // limitsBytes reports whether the hard limit applies to the bytes of requests and results.

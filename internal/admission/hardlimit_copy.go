@@ -28,8 +28,11 @@ func (c *Controller) BeginCopy(v Value, beforeWait func()) error {
 	}
 	beforeWait()
 	// Streams must not build further items while finished values pile up here.
-	c.hard.building.Add(v.Size)
-	defer c.hard.releaseItem(v.Size)
+	c.hard.awaitingCopy.Add(v.Size)
+	defer func() {
+		c.hard.awaitingCopy.Add(-v.Size)
+		c.hard.released.notify()
+	}()
 	if !counted {
 		r, err = c.awaitCopy(v)
 	}
@@ -63,7 +66,7 @@ func (c *Controller) tryCopy(v Value, r memlimit.Reading) bool {
 // awaitCopy repeats checkRunning and tryCopy whenever another copy has ended. Rejecting v instead would fail calls that
 // fit, because most copies in progress have their buffers already.
 func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
-	defer signal(c.hard.copyEnded) // the next one may fit too
+	defer c.hard.wakeCopy() // the next one may fit too
 	timeout := time.After(maxMemoryWait)
 	for {
 		select {
@@ -85,14 +88,14 @@ func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
 func (c *Controller) EndCopy(size int64) {
 	if c.limitsValue(size) {
 		c.hard.copying.Add(-size)
-		signal(c.hard.copyEnded)
+		c.hard.wakeCopy()
 	}
 }
 
-// signal wakes one goroutine that waits for ended, or else the next one to do so.
-func signal(ended chan<- struct{}) {
+// wakeCopy lets one copy that waits in awaitCopy try again.
+func (h *hardLimit) wakeCopy() {
 	select {
-	case ended <- struct{}{}:
+	case h.copyEnded <- struct{}{}:
 	default:
 	}
 }

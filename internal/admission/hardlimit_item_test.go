@@ -16,22 +16,41 @@ import (
 // itemSize takes 12 MiB with its copy, so one item is negligible and two are not.
 const itemSize = 6 * mib
 
-// A burst is a number of streams that are about to build an item.
+// A burst is a number of streams of one function that are about to build an item.
 type burst struct {
-	size   atomic.Int64
-	begun  chan func() // the result of each BeginItem that has returned
-	waited atomic.Int64
+	controller *admission.Controller
+	queue      *admission.ItemQueue
+	size       atomic.Int64
+	begun      chan func(yielded bool) // the result of each BeginItem that has succeeded
+	failed     atomic.Int64
 }
 
 // startBurst returns when each stream has begun its item or waits.
 func startBurst(ctx context.Context, c *admission.Controller, streams int, size int64) *burst {
-	b := &burst{begun: make(chan func(), streams)}
+	b := &burst{controller: c, queue: admission.NewItemQueue(), begun: make(chan func(bool), 100)}
 	b.size.Store(size)
+	b.add(ctx, streams)
+	return b
+}
+
+func (b *burst) add(ctx context.Context, streams int) {
 	for range streams {
-		go func() { b.begun <- c.BeginItem(ctx, b.size.Load, func() { b.waited.Add(1) }) }()
+		go func() {
+			end, err := b.controller.BeginItem(ctx, b.queue, b.size.Load)
+			if err != nil {
+				b.failed.Add(1)
+				return
+			}
+			b.begun <- end
+		}()
 		synctest.Wait()
 	}
-	return b
+}
+
+// end ends the oldest item that has begun.
+func (b *burst) end(yielded bool) {
+	end := <-b.begun
+	end(yielded)
 }
 
 func (b *burst) wantBegun(t *testing.T, when string, want int) {
@@ -60,19 +79,16 @@ func TestItemsWaitOnlyIfTheyMayNotFit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{MaxInFlightBytes: test.explicit})
 				gauge.set(hardLimit, test.unusedMiB*mib, nil)
-				b := startBurst(t.Context(), c, streams, test.size)
-				b.wantBegun(t, "at once", test.begun)
-				if got, want := b.waited.Load(), int64(streams-test.begun); got != want {
-					t.Errorf("%d streams have announced a wait, want %d", got, want)
-				}
+				startBurst(t.Context(), c, streams, test.size).wantBegun(t, "at once", test.begun)
 			})
 		})
 	}
 }
 
 func TestItemsWithoutAHardLimitDoNotCount(t *testing.T) {
-	if end := newController(10, mib).BeginItem(t.Context(), func() int64 { return itemSize }, nil); end != nil {
-		t.Error("the item counts, want it to cost nothing")
+	end, err := newController(10, mib).BeginItem(t.Context(), admission.NewItemQueue(), func() int64 { return itemSize })
+	if end != nil || err != nil {
+		t.Errorf("the item counts or fails with %v, want it to cost nothing", err)
 	}
 }
 
@@ -81,23 +97,53 @@ func TestWaitingItemsResume(t *testing.T) {
 		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
 		gauge.setFree(0)
 		b := startBurst(t.Context(), c, 20, itemSize)
-		first := <-b.begun
-		first()
+		b.end(true)
 		b.wantBegun(t, "after one of two has ended", 2)
 		testkit.Pass(25 * time.Millisecond)
 		b.wantBegun(t, "after two have been slow", 4)
-		slow := <-b.begun
-		slow()
+		b.end(true)
 		b.wantBegun(t, "after one that no longer counts has ended", 3)
 
 		gauge.setFree(hardLimit)
-		late := startBurst(t.Context(), c, 1, itemSize)
-		late.wantBegun(t, "behind waiting streams", 0)
-		small := startBurst(t.Context(), c, 1, 1<<10)
-		small.wantBegun(t, "with a small item", 1)
+		b.add(t.Context(), 1)
+		b.wantBegun(t, "after another has arrived behind the waiting ones", 3)
 		testkit.Pass(25 * time.Millisecond)
-		b.wantBegun(t, "with room for all", 18)
-		late.wantBegun(t, "with room for all", 1)
+		b.wantBegun(t, "with room for all", 19)
+	})
+}
+
+func TestFunctionsShareTheRoomButNotTheLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
+		gauge.setFree(77 * mib)
+		startBurst(t.Context(), c, 10, itemSize).wantBegun(t, "for the first function", 5)
+		startBurst(t.Context(), c, 10, itemSize).wantBegun(t, "for the second function", 2)
+	})
+}
+
+func TestStreamsOfASlowFunctionDoNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
+		gauge.setFree(0)
+		b := startBurst(t.Context(), c, 40, itemSize)
+		testkit.Pass(99 * time.Millisecond)
+		b.wantBegun(t, "while the runtime may have suspended the function", 8)
+		testkit.Pass(time.Millisecond)
+		b.wantBegun(t, "once the function is known to be slow", 40)
+		testkit.Pass(time.Second)
+
+		for _, yielded := range []bool{false, true} {
+			b.begun = make(chan func(bool), 100)
+			b.add(t.Context(), 1)
+			b.end(yielded)
+			b.add(t.Context(), 10)
+			if yielded {
+				b.wantBegun(t, "after a quick item", 2)
+			} else {
+				b.wantBegun(t, "after a stream has ended without an item", 10)
+				testkit.Pass(time.Second)
+			}
+		}
 	})
 }
 
@@ -132,13 +178,12 @@ func blockCopy(t *testing.T, c *admission.Controller, gauge *fixedGauge) (resume
 
 func TestItemsWaitWhileFinishedValuesPileUp(t *testing.T) {
 	for name, test := range map[string]struct {
-		event func(b *burst, resumeCopy, cancel func())
+		event func(b *burst, resumeCopy func())
 		begun int
 	}{
-		"until the copy resumes":  {func(_ *burst, resumeCopy, _ func()) { resumeCopy() }, 2},
-		"until they are canceled": {func(_ *burst, _, cancel func()) { cancel() }, 10},
-		"until one has timed out": {func(*burst, func(), func()) { testkit.Pass(5 * time.Second) }, 1},
-		"until they seem to be small": {func(b *burst, _, _ func()) {
+		"until the copy resumes":  {func(_ *burst, resumeCopy func()) { resumeCopy() }, 2},
+		"until one has timed out": {func(*burst, func()) { testkit.Pass(5 * time.Second) }, 1},
+		"until they seem to be small": {func(b *burst, _ func()) {
 			b.size.Store(0)
 			testkit.Pass(5 * time.Second)
 		}, 10},
@@ -148,12 +193,10 @@ func TestItemsWaitWhileFinishedValuesPileUp(t *testing.T) {
 				c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
 				resumeCopy := sync.OnceFunc(blockCopy(t, c, gauge))
 				defer resumeCopy()
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				b := startBurst(ctx, c, 10, itemSize)
+				b := startBurst(t.Context(), c, 10, itemSize)
 				testkit.Pass(time.Second)
 				b.wantBegun(t, "beside a waiting copy", 0)
-				test.event(b, resumeCopy, cancel)
+				test.event(b, resumeCopy)
 				b.wantBegun(t, "afterwards", test.begun)
 			})
 		})
@@ -164,13 +207,17 @@ func TestCanceledItemLeavesTheLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, gauge := newLoadedController(t, 0, admission.ExplicitSettings{})
 		defer blockCopy(t, c, gauge)()
-		first := startBurst(t.Context(), c, 1, itemSize)
-		ctx, cancel := context.WithCancel(t.Context())
-		second := startBurst(ctx, c, 1, itemSize)
-		second.wantBegun(t, "behind another stream", 0)
-		cancel()
-		second.wantBegun(t, "after their cancellation", 1)
-		first.wantBegun(t, "after the cancellation of another stream", 0)
+		first, cancelFirst := context.WithCancel(t.Context())
+		second, cancelSecond := context.WithCancel(t.Context())
+		b := startBurst(first, c, 1, itemSize)
+		b.add(second, 1)
+		for i, cancel := range []func(){cancelSecond, cancelFirst} {
+			cancel()
+			b.wantBegun(t, "after a cancellation", 0)
+			if got := b.failed.Load(); got != int64(i+1) {
+				t.Errorf("after %d cancellations, %d streams have failed", i+1, got)
+			}
+		}
 	})
 }
 

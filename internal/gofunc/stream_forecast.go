@@ -14,12 +14,12 @@ type firstItemSizes [2]atomic.Int64
 // An itemForecast predicts the encoded size of a stream's next item, and announces a large one to the caller. The prediction is
 // the size of the previous item, or that of the same item in the function's latest stream if that is larger.
 //
-// It is not safe for concurrent use.
+// It is not safe for concurrent use. A nil *itemForecast is valid, and predicts nothing.
 type itemForecast struct {
 	first    *firstItemSizes
-	position int    // the index of the next item, but at most len(first)
-	previous int64  // the size of the previous item, or 0 if that was small
-	endItem  func() // the result of Caller.BeginItem
+	position int                // the index of the next item, but at most len(first)
+	previous int64              // the size of the previous item, or 0 if that was small
+	endItem  func(yielded bool) // the result of Caller.BeginItem
 }
 
 // next returns the prediction in bytes, which is 0 for a small item.
@@ -31,22 +31,26 @@ func (f *itemForecast) next() int64 {
 }
 
 // begin is called before the function builds an item. It may wait for memory.
-func (f *itemForecast) begin(ctx context.Context, caller Caller) {
-	if f.next() > 0 {
-		f.endItem = caller.BeginItem(ctx, f.next)
+func (f *itemForecast) begin(ctx context.Context, caller Caller) (err error) {
+	if f != nil && f.next() > 0 {
+		f.endItem, err = caller.BeginItem(ctx, f.next)
 	}
+	return err
 }
 
 // end tells the caller that the item is no longer being built. It is idempotent.
-func (f *itemForecast) end() {
-	if f.endItem != nil {
-		f.endItem()
+func (f *itemForecast) end(yielded bool) {
+	if f != nil && f.endItem != nil {
+		f.endItem(yielded)
 		f.endItem = nil
 	}
 }
 
 // observe records the size of the current item, or an estimate of it.
 func (f *itemForecast) observe(size int64) {
+	if f == nil {
+		return
+	}
 	if size <= bulk.Small {
 		size = 0
 	}
@@ -60,6 +64,7 @@ func (f *itemForecast) observe(size int64) {
 // advance records the size of an item that has been encoded, and moves on to the next one.
 func (f *itemForecast) advance(size int64) {
 	f.observe(size)
-	f.position = min(f.position+1, len(f.first))
-	f.end()
+	if f != nil && f.position < len(f.first) {
+		f.position++
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -18,20 +19,24 @@ import (
 type forecastRecorder struct {
 	discarder
 	t         *testing.T
+	returned  bool         // the iterator has returned
 	predict   func() int64 // the current stream's argument of BeginItem, or nil
 	building  int64        // the prediction for the item that has begun, or 0
 	predicted []int64      // the value of building whenever the function has resumed
 }
 
-func (r *forecastRecorder) BeginItem(_ context.Context, size func() int64) func() {
+func (r *forecastRecorder) BeginItem(_ context.Context, size func() int64) (func(bool), error) {
 	r.predict = size
 	r.building = size() >> 10
-	return func() {
+	return func(yielded bool) {
+		if yielded == r.returned {
+			r.t.Errorf("an item ends as yielded: %v, although the function has returned: %v", yielded, r.returned)
+		}
 		if r.building == 0 {
 			r.t.Error("an item has ended twice")
 		}
 		r.building = 0
-	}
+	}, nil
 }
 
 func (r *forecastRecorder) BeginCopy(size int64) error {
@@ -58,6 +63,7 @@ func TestLargeItemsArePredicted(t *testing.T) {
 				yield(strings.Repeat("x", kib<<10), nil)
 			}
 			r.predicted = append(r.predicted, r.building)
+			r.returned = true
 		}
 	})
 	// Each stream is predicted from the earlier ones. The last prediction is for an item that does not come.
@@ -73,6 +79,7 @@ func TestLargeItemsArePredicted(t *testing.T) {
 		{"only small items", []int{1, 1}, []int64{0, 0, 0}},
 	} {
 		sizes = stream.sizes
+		r.returned = false
 		r.predict = nil
 		r.predicted = nil
 		_, err := f.Call(t.Context(), nil, nil, r)
@@ -92,10 +99,33 @@ type starvedCaller struct {
 	waits int
 }
 
-func (c *starvedCaller) BeginItem(ctx context.Context, _ func() int64) func() {
+func (c *starvedCaller) BeginItem(ctx context.Context, _ func() int64) (func(bool), error) {
 	c.waits++
 	<-ctx.Done()
-	return nil
+	return nil, ctx.Err()
+}
+
+func TestStreamThatGivesUpItsWaitBuildsNoItem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var calls, items int
+		f := newFunc(t, func() iter.Seq2[string, error] {
+			calls++
+			return func(yield func(string, error) bool) {
+				for more := true; more; items++ {
+					more = yield(strings.Repeat("x", 64<<10), nil)
+				}
+			}
+		})
+		// The first stream waits for its second item. The second stream waits for its first.
+		for range 2 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := f.Call(ctx, nil, nil, &starvedCaller{discarder: discarder{codec.JSON{}}})
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) || calls != 1 || items != 1 {
+				t.Errorf("got the error %v after %d calls and %d items, want a timeout after one of each", err, calls, items)
+			}
+		}
+	})
 }
 
 func TestReturnReleasesAGoroutineThatWaitsForMemory(t *testing.T) {
