@@ -11,7 +11,7 @@
 // runs, and as unread until its response is written. Far from the limits, a request takes its slot and bytes from the
 // cache of its stripe, without a node-wide lock. There is about one stripe per processor.
 //
-// Read controller.go first, then memory.go, quota.go and cache.go. hardlimit.go and the files named after it add
+// Read controller.go first, then memory.go, quota.go and cache.go. hardlimit.go and hardlimit_running.go add
 // the rule for a process with a hard memory limit.
 //
 // # Queueing for a function

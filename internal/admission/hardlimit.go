@@ -12,7 +12,7 @@ import (
 
 // This file has the rule that keeps a process below its hard memory limit: work may take memory if the process, as
 // measured, has that much free besides a margin. [Controller.fits] is the rule. The rest of this file applies it to what
-// arrives at a node. The other hardlimit files apply it to the calls that have been admitted.
+// arrives at a node. hardlimit_running.go and hardlimit_copy.go apply it to the calls that have been admitted.
 
 const (
 	// requestOverhead is the memory of a request without its message, and that of a connection.
@@ -39,7 +39,6 @@ const (
 // A Gauge measures the memory of the process; see [memlimit.Gauge].
 type Gauge interface {
 	Read(footprint, size int64) memlimit.Reading
-	ReadBlocking(footprint, size int64) memlimit.Reading
 	Measure() memlimit.Reading
 	Recount()
 }
@@ -58,10 +57,6 @@ type hardLimit struct {
 	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
 
 	copyEnded chan struct{} // holds at most one signal; see awaitCopy
-
-	building     atomic.Int64 // the memory of the stream items that are being built; see BeginItem
-	awaitingCopy atomic.Int64 // the bytes of the values that wait in BeginCopy
-	released     broadcast    // notified when building or awaitingCopy falls
 }
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.

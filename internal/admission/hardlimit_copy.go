@@ -8,9 +8,8 @@ import (
 
 // This file applies the rule of hardlimit.go to encoding and decoding, which double the memory of a value.
 
-// maxMemoryWait limits how long a copy or a stream item waits for others. They need only processor time, unless a marshal
-// method blocks.
-const maxMemoryWait = 5 * time.Second
+// maxCopyWait limits how long a copy waits for others. Copies need only processor time, unless a marshal method blocks.
+const maxCopyWait = 5 * time.Second
 
 // BeginCopy is like CheckValue for a value that will be encoded or decoded. If garbage or other copies are in the way,
 // BeginCopy calls beforeWait and waits for them. Unless it fails, the caller must call EndCopy afterwards.
@@ -19,24 +18,12 @@ func (c *Controller) BeginCopy(v Value, beforeWait func()) error {
 		return nil
 	}
 	r, err := c.checkRunning(v)
-	if err != nil {
-		return err
-	}
-	counted := c.tryCopy(v, r)
-	if counted && r.Collection == nil {
-		return nil
-	}
-	beforeWait()
-	// Streams must not build further items while finished values pile up here.
-	c.hard.awaitingCopy.Add(v.Size)
-	defer func() {
-		c.hard.awaitingCopy.Add(-v.Size)
-		c.hard.released.notify()
-	}()
-	if !counted {
+	if err == nil && !c.tryCopy(v, r) {
+		beforeWait()
 		r, err = c.awaitCopy(v)
 	}
-	if err == nil && r.Collection != nil { // v counts as a copy already, or the values that wait would pile up unseen
+	if err == nil && r.Collection != nil { // v counts already, or the values that wait would pile up unseen
+		beforeWait()
 		<-r.Collection
 	}
 	return err
@@ -67,7 +54,7 @@ func (c *Controller) tryCopy(v Value, r memlimit.Reading) bool {
 // fit, because most copies in progress have their buffers already.
 func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
 	defer c.hard.wakeCopy() // the next one may fit too
-	timeout := time.After(maxMemoryWait)
+	timeout := time.After(maxCopyWait)
 	for {
 		select {
 		case <-c.hard.copyEnded:

@@ -33,10 +33,6 @@ func (g *fixedGauge) Read(int64, int64) memlimit.Reading {
 	return g.stale
 }
 
-func (g *fixedGauge) ReadBlocking(footprint, size int64) memlimit.Reading {
-	return g.Read(footprint, size)
-}
-
 func (g *fixedGauge) Measure() memlimit.Reading {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -29,7 +29,7 @@ func (d Dynamic) prepare(f *Func) error {
 }
 
 // runDynamic is like run, for a [Dynamic] function.
-func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller, forecast *itemForecast) (codec.Value, error) {
+func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.Value, error) {
 	args := make([]any, len(fr.params))
 	for i, param := range fr.params {
 		args[i] = param.Interface()
@@ -38,7 +38,7 @@ func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller, forecas
 	var err error
 	if f.stream || caller.TakesItems() {
 		var items codec.Value
-		items, err = f.iterate(ctx, caller, forecast, func(yield func(any, error) bool) {
+		items, err = f.iterate(ctx, caller, func(yield func(any, error) bool) {
 			var failure error
 			result, failure = f.dynamic(ctx, args, func(item any) bool { return yield(item, nil) })
 			if failure != nil {

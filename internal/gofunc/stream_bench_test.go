@@ -47,15 +47,14 @@ func (s *repeatedSource) Next(context.Context) (codec.Value, error) {
 // discarder is a caller that drops the items of a stream.
 type discarder struct{ codec codec.Codec }
 
-func (discarder) Started()                                                    {}
-func (discarder) BeginCopy(int64) error                                       { return nil }
-func (discarder) BeginItem(context.Context, func() int64) (func(bool), error) { return nil, nil }
-func (discarder) EndCopy(int64)                                               {}
-func (discarder) Returned(int64) error                                        { return nil }
-func (d discarder) Encode(x any) (codec.Value, error)                         { return codec.Encode(d.codec, x) }
-func (discarder) TakesItems() bool                                            { return true }
-func (discarder) Emit(context.Context, codec.Value) error                     { return nil }
-func (d discarder) ListOf() (codec.Codec, int64)                              { return d.codec, 0 }
+func (discarder) Started()                                {}
+func (discarder) BeginCopy(int64) error                   { return nil }
+func (discarder) EndCopy(int64)                           {}
+func (discarder) Returned(int64) error                    { return nil }
+func (d discarder) Encode(x any) (codec.Value, error)     { return codec.Encode(d.codec, x) }
+func (discarder) TakesItems() bool                        { return true }
+func (discarder) Emit(context.Context, codec.Value) error { return nil }
+func (d discarder) ListOf() (codec.Codec, int64)          { return d.codec, 0 }
 
 // BenchmarkItem measures what one item costs outside the transport.
 func BenchmarkItem(b *testing.B) {

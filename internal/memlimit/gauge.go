@@ -21,7 +21,7 @@ const (
 )
 
 // A Gauge measures how much memory a process with a hard limit has left. It samples when work arrives, so it costs an idle
-// process nothing. It is safe for concurrent use, and only its methods ReadBlocking and Close wait.
+// process nothing. It is safe for concurrent use, and none of its methods but Close waits.
 //
 // A Gauge changes no setting of the runtime. But if those settings would let garbage exceed the limit, it starts a
 // collection in the background before that.
@@ -61,32 +61,10 @@ func NewGauge(find func() Allowance, footprint func() int64) *Gauge {
 // written by all processors. The caller must hold no lock that the gauge's footprint function takes.
 func (g *Gauge) Read(footprint, size int64) Reading {
 	r := g.latest.Load()
-	if r.expiresWith(size) {
+	if rand.Int64N(max(r.Unused, r.Negligible())/samplesPerUnused+1) < size {
 		return g.Measure()
 	}
 	return r.at(footprint)
-}
-
-// ReadBlocking is like Read, for a caller that has yet to allocate. It waits if another goroutine is measuring, because the
-// runtime may have suspended that goroutine, and any number of callers would then go ahead on the same old reading. It also
-// measures if the latest reading has a collection, which may have ended.
-func (g *Gauge) ReadBlocking(footprint, size int64) Reading {
-	g.mu.Lock()
-	r := g.latest.Load()
-	g.mu.Unlock()
-	if r.Collection == nil && !r.expiresWith(size) {
-		return r.at(footprint)
-	}
-	footprint = g.footprint() // the caller's figure may be too high for a sample
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.sample(footprint)
-	return *g.latest.Load()
-}
-
-// expiresWith decides at random whether an allocation of size bytes makes r too old.
-func (r *Reading) expiresWith(size int64) bool {
-	return rand.Int64N(max(r.Unused, r.Negligible())/samplesPerUnused+1) < size
 }
 
 // Measure is like Read, but always measures. If another goroutine is doing so, Measure does not wait for it: goroutines

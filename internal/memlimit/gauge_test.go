@@ -35,34 +35,6 @@ func TestReadSubtractsTheGrowthOfTheFootprint(t *testing.T) {
 	}
 }
 
-func TestReadBlockingWaitsForASample(t *testing.T) {
-	g, _ := newTestGauge(t, 1<<40)
-	for _, size := range []int64{0, 1 << 50} {
-		g.mu.Lock() // like a goroutine that the runtime has suspended in its sample
-		readings := make(chan Reading, 1)
-		go func() { readings <- g.ReadBlocking(0, size) }()
-		for range 100 {
-			runtime.Gosched()
-		}
-		if len(readings) > 0 {
-			t.Errorf("with a size of %d, got a reading from before the sample", size)
-		}
-		g.latest.Store(&Reading{Limit: 1})
-		g.mu.Unlock()
-		if measured := (<-readings).Limit != 1; measured != (size > 0) {
-			t.Errorf("with a size of %d, the gauge has measured again: %v", size, measured)
-		}
-	}
-}
-
-func TestReadBlockingSamplesTheExactFootprint(t *testing.T) {
-	g, _ := newTestGauge(t, 1<<40)
-	g.ReadBlocking(mib, 1<<50) // the exact footprint is 0
-	if got := g.Read(0, 0).Free - g.Read(mib, 0).Free; got != mib {
-		t.Errorf("after a growth of the footprint, got %d bytes less, want %d", got, mib)
-	}
-}
-
 func TestGaugeFollowsAResize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, limit := newTestGauge(t, 1<<40)
@@ -118,9 +90,6 @@ func TestGaugeCollectsGarbageNearTheLimit(t *testing.T) {
 		t.Fatal("got no collection to wait for, want one")
 	}
 	<-r.Collection
-	if g.ReadBlocking(0, 0).Collection != nil {
-		t.Error("a blocking read has a collection that has ended")
-	}
 	if r = g.Measure(); r.Collection != nil || r.Unused < room/2 {
 		t.Errorf("got %d unused bytes after the collection, want about %d", r.Unused, room)
 	}

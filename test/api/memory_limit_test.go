@@ -143,16 +143,12 @@ func TestMemoryLimitInTheWrongUnit(t *testing.T) {
 	}
 }
 
-// A gaugeFunc is a gauge that measures for every reading.
-type gaugeFunc func() memlimit.Reading
-
-func (g gaugeFunc) Read(int64, int64) memlimit.Reading         { return g() }
-func (g gaugeFunc) ReadBlocking(int64, int64) memlimit.Reading { return g() }
-func (g gaugeFunc) Measure() memlimit.Reading                  { return g() }
-func (gaugeFunc) Recount()                                     {}
-
 // A collectingGauge has room for a few results, unless a garbage collection is running.
 type collectingGauge struct{ collecting atomic.Bool }
+
+func (g *collectingGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*collectingGauge) Recount() {}
 
 func (g *collectingGauge) Measure() memlimit.Reading {
 	r := memlimit.Reading{Available: 1 << 20, Free: 1 << 20}
@@ -172,7 +168,7 @@ func TestCallsThatWaitForMemoryAreAllServed(t *testing.T) {
 				var gauge collectingGauge
 				var runs atomic.Int64
 				client := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-					controllerOf(s).SetHardLimit(gaugeFunc(gauge.Measure), admission.ExplicitSettings{})
+					controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
 					s.MustRegister("small", func() {})
 					return s.Register("large", mpreg.Func(func() []byte {
 						runs.Add(1)
@@ -203,42 +199,12 @@ func TestCallsThatWaitForMemoryAreAllServed(t *testing.T) {
 	}
 }
 
-func TestStreamThatTimesOutWaitingForMemoryHasNotRun(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var gauge collectingGauge
-		var runs atomic.Int64
-		feed := func(size int) iter.Seq2[[]byte, error] {
-			runs.Add(1)
-			return func(yield func([]byte, error) bool) { yield(make([]byte, size), nil) }
-		}
-		client := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-			controllerOf(s).SetHardLimit(gaugeFunc(gauge.Measure), admission.ExplicitSettings{})
-			return errors.Join(s.Register("large", feed), s.Register("small", feed))
-		})).Client(mpreg.Timeout(time.Second))
-		read := func(function string, size int) (err error) {
-			for _, itemErr := range mpreg.Stream[[]byte](t.Context(), client, function, size) {
-				err = itemErr
-			}
-			return err
-		}
-		testkit.Must(t, read("large", 100<<10))
-		testkit.Must(t, read("small", 1))
-
-		gauge.collecting.Store(true)
-		testkit.Must(t, read("small", 1))
-		err := read("large", 100<<10)
-		testkit.Pass(time.Minute)
-		if !errors.Is(err, mpreg.DeadlineExceeded) || runs.Load() != 3 {
-			t.Errorf("got %v after %d runs, want a timeout after 3", err, runs.Load())
-		}
-		if e, ok := errors.AsType[*mpreg.Error](err); ok && e.Executed == mpreg.ExecutedYes {
-			t.Error("the error says that the function has run")
-		}
-	})
-}
-
 // A fillingGauge has plenty of room, until the process is full.
 type fillingGauge struct{ full atomic.Bool }
+
+func (g *fillingGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*fillingGauge) Recount() {}
 
 func (g *fillingGauge) Measure() memlimit.Reading {
 	if g.full.Load() {
@@ -261,7 +227,7 @@ func TestOnlyAJSONResponseNeedsMemoryOfItsOwn(t *testing.T) {
 		cluster := mpregtest.NewCluster(t, 1,
 			mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{fillAfterCall} }),
 			mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-				controllerOf(s).SetHardLimit(gaugeFunc(gauge.Measure), admission.ExplicitSettings{})
+				controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
 				s.MustRegister("block", func(ctx context.Context) { <-ctx.Done() })
 				return s.Register("large", func() string { return strings.Repeat("x", 100<<10) })
 			}))
@@ -287,6 +253,10 @@ func TestOnlyAJSONResponseNeedsMemoryOfItsOwn(t *testing.T) {
 // A settableGauge has the free memory that a test gives it.
 type settableGauge struct{ free atomic.Int64 }
 
+func (g *settableGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+
+func (*settableGauge) Recount() {}
+
 func (g *settableGauge) Measure() memlimit.Reading {
 	free := g.free.Load()
 	return memlimit.Reading{Available: 1 << 30, Free: free, Unused: free}
@@ -298,7 +268,7 @@ func TestResultInAGraphMayUseMoreOfTheMargin(t *testing.T) {
 		var gauge settableGauge
 		gauge.free.Store(1 << 30)
 		node := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
-			controllerOf(s).SetHardLimit(gaugeFunc(gauge.Measure), admission.ExplicitSettings{})
+			controllerOf(s).SetHardLimit(&gauge, admission.ExplicitSettings{})
 			s.MustRegister("block", func(ctx context.Context) { <-ctx.Done() })
 			return s.Register("large", func(int) string {
 				gauge.free.Store(halfOfMargin)

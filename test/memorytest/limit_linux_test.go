@@ -241,7 +241,6 @@ func TestPausedStreamsFitAHardLimit(t *testing.T) {
 		itemSize int
 	}{
 		"local":                {"feed", 1 << 20},
-		"local, large items":   {"feed", 4 << 20},
 		"relayed":              {"remote feed", 1 << 20},
 		"relayed, small items": {"remote feed", 16 << 10},
 	} {
