@@ -3,65 +3,131 @@ package main
 import (
 	"flag"
 	"fmt"
+	"go/format"
+	"maps"
 	"math/rand/v2"
 	"os"
-	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-var oracleSeed = flag.Uint64("oracle.seed", 1, "the seed of the types of TestExactCallsEqualDirectCalls")
+var (
+	oracleSeed   = flag.Uint64("oracle.seed", 1, "the seed of the types of test/exacttest")
+	oracleUpdate = flag.Bool("oracle.update", false, "write the generated files of test/exacttest before checking them")
+)
 
-// TestExactCallsEqualDirectCalls generates interfaces with random types. The generator must refuse exactly those with a part that
-// cannot be sent. For the others, the tests in testdata/oracle compare calls through the cluster with direct calls.
-func TestExactCallsEqualDirectCalls(t *testing.T) {
+// TestOracleIsCurrent checks that test/exacttest, which compares exact calls with direct calls, has today's output for its
+// random types. The generator must refuse exactly those with a part that cannot be sent.
+func TestOracleIsCurrent(t *testing.T) {
 	testkit.Slow(t)
-	const services = 40
-	g := &typeGenerator{rand: rand.New(rand.NewPCG(*oracleSeed, 0))}
-	var accepted, refused []string
-	var declarations, suite strings.Builder
-	for i := range services {
-		name := fmt.Sprint("Service", i)
-		a, b, result := g.newType(3), g.newStruct(3), g.newType(3)
-		if i == 0 {
-			result = randomType{text: "[]**Time"} // the inner pointer has the method IsZero, which must not omit it
+	t.Chdir(testkit.Root("test", "exacttest"))
+	o := newOracle(t, *oracleSeed)
+	if len(o.refused) == 0 || len(o.accepted) < randomServices/2 {
+		t.Fatalf("%d types are to be accepted and %d refused, which tests too little", len(o.accepted), len(o.refused))
+	}
+	if *oracleUpdate {
+		for _, name := range generatedOracleFiles(t) {
+			testkit.Must(t, os.Remove(name))
 		}
-		fmt.Fprintf(&declarations, "type %s = service[%s, %s, %s]\n", name, a.text, b.text, result.text)
-		if a.refused || b.refused || result.refused {
-			refused = append(refused, name)
-			continue
+		testkit.Must(t, write(o.files))
+		execute(t, 0, "-exact "+strings.Join(o.accepted, " "))
+	}
+
+	exact := options{exact: true, warn: func(err error) { t.Error(err) }}
+	_, err := generate(o.refused, ".", exact)
+	for _, name := range o.refused {
+		wantParts(t, fmt.Sprint(err), name+".Do: ")
+	}
+	services, err := generate(o.accepted, ".", exact)
+	if err != nil {
+		t.Errorf("the generator refuses types that can be sent: %v", err)
+	}
+	for path, text := range services {
+		o.files[filepath.Base(path)] = text
+	}
+	const remedy = "run this test with -oracle.update"
+	if diff := cmp.Diff(generatedOracleFiles(t), slices.Sorted(maps.Keys(o.files))); diff != "" {
+		t.Fatalf("%s for these files (-committed +generated):\n%s", remedy, diff)
+	}
+	for name, text := range o.files {
+		if diff := cmp.Diff(readFile(t, name), string(text)); diff != "" {
+			t.Errorf("%s for %s (-committed +generated):\n%s", remedy, name, diff)
 		}
-		accepted = append(accepted, name)
-		fmt.Fprintf(&suite, "newCase(%q, Register%[1]s, %[1]s(%[1]sClient{})),\n", name)
-	}
-	if len(refused) == 0 || len(accepted) < services/2 {
-		t.Fatalf("%d types are to be accepted and %d refused, which tests too little", len(accepted), len(refused))
-	}
-	enterModule(t, map[string]string{
-		"fixed.go":       readFile(t, "testdata/oracle/fixed.go"),
-		"oracle_test.go": readFile(t, "testdata/oracle/oracle_test.go"),
-		"values_test.go": readFile(t, "testdata/oracle/values_test.go"),
-		"random.go":      "package oracle\n" + g.declarations.String() + declarations.String(),
-		"cases_test.go":  "package oracle\nvar cases = []testCase{\n" + suite.String() + "}\n",
-	})
-	messages := execute(t, exitFailure, "-exact "+strings.Join(refused, " "))
-	for _, name := range refused {
-		wantParts(t, messages, name+".Do: ")
-	}
-	execute(t, 0, "-exact "+strings.Join(accepted, " "))
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", ".")
-	cmd.Env = append(os.Environ(), "GOWORK=off")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%.8000s", err, out)
 	}
 }
 
-// A typeGenerator writes random types. They refer to those in testdata/oracle/fixed.go.
+// generatedOracleFiles returns the sorted names of the generated files in the current directory.
+func generatedOracleFiles(t *testing.T) []string {
+	t.Helper()
+	names, err := filepath.Glob("*.go")
+	testkit.Must(t, err)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return !strings.HasPrefix(name, "generated_") && !strings.HasSuffix(name, outputSuffix)
+	})
+}
+
+const randomServices = 40
+
+// fixedServices have the type arguments that a seed is unlikely to draw.
+var fixedServices = []string{
+	"any, any, any",
+	"[]any, map[string]any, []**Time", // the inner pointer has the method IsZero, which must not omit it
+	"map[string][2]int, map[int][2]any, map[string]any",
+}
+
+// An oracle is the input of the generator for test/exacttest.
+type oracle struct {
+	files             map[string][]byte // declare the interfaces, and list them as test cases
+	accepted, refused []string          // the names of the interfaces
+}
+
+func newOracle(t *testing.T, seed uint64) (o oracle) {
+	t.Helper()
+	g := &typeGenerator{rand: rand.New(rand.NewPCG(seed, 0))}
+	var interfaces, cases strings.Builder
+	add := func(arguments string, refused bool) {
+		name := fmt.Sprint("Service", len(o.accepted)+len(o.refused))
+		fmt.Fprintf(&interfaces, "type %s = service[%s]\n", name, arguments)
+		if refused {
+			o.refused = append(o.refused, name)
+			return
+		}
+		o.accepted = append(o.accepted, name)
+		fmt.Fprintf(&cases, "newCase(%q, Register%[1]s, %[1]s(%[1]sClient{})),\n", name)
+	}
+	for range randomServices {
+		a, b, result := g.newType(3), g.newStruct(3), g.newType(3)
+		add(a.text+", "+b.text+", "+result.text, a.refused || b.refused || result.refused)
+	}
+	for _, arguments := range fixedServices {
+		add(arguments, false)
+	}
+	source := func(declarations string) []byte {
+		text, err := format.Source([]byte("// Code generated by TestOracleIsCurrent in cmd/mpreggen. DO NOT EDIT.\n\npackage exacttest\n\n" + declarations))
+		testkit.Must(t, err)
+		return text
+	}
+	o.files = map[string][]byte{
+		"generated_services.go":   source(interfaces.String()),
+		"generated_cases_test.go": source("var cases = []testCase{\n" + cases.String() + "}\n"),
+	}
+	const declarationsPerFile = 100 // keeps a file well below the limit of 600 lines
+	for i, part := range slices.Collect(slices.Chunk(g.declarations, declarationsPerFile)) {
+		o.files[fmt.Sprintf("generated_types%d.go", i)] = source(strings.Join(part, ""))
+	}
+	return o
+}
+
+// A typeGenerator writes random types. They refer to those in test/exacttest/types.go.
 type typeGenerator struct {
 	rand         *rand.Rand
-	declarations strings.Builder
+	declarations []string
 	names        int
 }
 
@@ -71,6 +137,10 @@ type randomType struct {
 }
 
 func (g *typeGenerator) oneOf(choices ...string) string { return choices[g.rand.IntN(len(choices))] }
+
+func (g *typeGenerator) declaref(format string, args ...any) {
+	g.declarations = append(g.declarations, fmt.Sprintf(format, args...))
+}
 
 func (g *typeGenerator) newName(prefix string) string {
 	g.names++
@@ -93,7 +163,7 @@ func (g *typeGenerator) newType(depth int) randomType {
 	t.text = g.oneOf("*", "*", "[]", "[]", "[2]", "map[string]", "map[int]", "map[ID]", "map[Secret]") + t.text
 	if choice == 9 {
 		name := g.newName("Named")
-		fmt.Fprintf(&g.declarations, "type %s %s\n", name, t.text)
+		g.declaref("type %s %s\n", name, t.text)
 		t.text = name
 	}
 	return t
@@ -126,9 +196,9 @@ func (g *typeGenerator) declareStruct(name string, depth int) randomType {
 		tag := g.oneOf(``, ``, `json:"-"`, `json:"-,"`, `json:",omitempty"`, `json:",omitzero"`, `json:"F0"`, `json:"f1"`, `json:",string"`, `cbor:"-"`)
 		fmt.Fprintf(&fields, "%s `%s`\n", f.text, tag)
 	}
-	fmt.Fprintf(&g.declarations, "type %s struct {\n%s}\n", name, &fields)
+	g.declaref("type %s struct {\n%s}\n", name, &fields)
 	if g.rand.IntN(4) == 0 {
-		fmt.Fprintf(&g.declarations, "func (*%s) MarshalJSON() ([]byte, error) { return mask, nil }\n", name)
+		g.declaref("func (*%s) MarshalJSON() ([]byte, error) { return mask, nil }\n", name)
 	}
 	return t
 }

@@ -1,4 +1,4 @@
-package oracle
+package exacttest
 
 import (
 	"context"
@@ -14,19 +14,24 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 var errRandom = errors.New("random failure")
 
-func init() { mpreg.RegisterError(2001, errRandom) }
+func TestMain(m *testing.M) {
+	mpreg.RegisterError(2001, errRandom)
+	testkit.Main(m)
+}
 
 type editor[A, B, R any] struct{}
 
-func (editor[A, B, R]) Do(_ context.Context, seed uint64, a A, b *B) (result R, list []A, err error) {
+func (editor[A, B, R]) Do(_ context.Context, seed uint64, a A, b *B, c any) (result R, list []A, err error) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	edit(r, reflect.ValueOf(&a).Elem())
 	edit(r, reflect.ValueOf(&b).Elem())
+	edit(r, reflect.ValueOf(&c).Elem())
 	fill(r, reflect.ValueOf(&result).Elem(), 5)
 	if r.IntN(4) == 0 {
 		err = errRandom
@@ -36,9 +41,9 @@ func (editor[A, B, R]) Do(_ context.Context, seed uint64, a A, b *B) (result R, 
 
 // An outcome is all that a caller can see after a call.
 type outcome struct {
-	A, B, Result, List any
-	Held               []any
-	Error              string
+	A, B, C, Result, List any
+	Held                  []any
+	Error                 string
 }
 
 type testCase struct {
@@ -61,14 +66,15 @@ func call[A, B, R any](ctx context.Context, s service[A, B, R], seed uint64) (o 
 	var args struct {
 		A A
 		B *B
+		C any
 	}
 	for _, arg := range parts(reflect.ValueOf(&args).Elem()) {
 		fill(r, arg, 6)
 	}
 	o.Held = references(reflect.ValueOf(args))
 	var err error
-	o.Result, o.List, err = s.Do(ctx, seed, args.A, args.B)
-	o.A, o.B = args.A, args.B
+	o.Result, o.List, err = s.Do(ctx, seed, args.A, args.B, args.C)
+	o.A, o.B, o.C = args.A, args.B, args.C
 	if _, isJoined := err.(interface{ Unwrap() []error }); errors.Is(err, errRandom) && !isJoined {
 		err = errRandom
 	}
@@ -83,7 +89,8 @@ var comparison = cmp.Options{
 	cmp.Comparer(func(a, b big.Int) bool { return a.Cmp(&b) == 0 }),
 }
 
-func TestLayouts(t *testing.T) {
+// TestExactCallsEqualDirectCalls takes about a second, but runs with -short too, because no other test covers as much of -exact.
+func TestExactCallsEqualDirectCalls(t *testing.T) {
 	const calls = 45
 	for name, provides := range map[string][]bool{"one process": {true}, "replicas": {true, true}, "split": {false, true}} {
 		synctest.Test(t, func(t *testing.T) {

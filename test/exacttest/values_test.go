@@ -1,4 +1,4 @@
-package oracle
+package exacttest
 
 import (
 	"fmt"
@@ -54,6 +54,20 @@ func random(r *rand.Rand, t reflect.Type, depth int) reflect.Value {
 	return v
 }
 
+// dynamic returns a value that an exact call allows in an any, which excludes a nil list or map. Half of them are lists
+// and maps, because a method can change the caller's value only through those.
+func dynamic(r *rand.Rand, depth int) reflect.Value {
+	examples := []any{false, "", int64(0), 0.0}
+	if r.IntN(2) == 0 {
+		examples = []any{[]any{}, map[string]any{}}
+	}
+	example := reflect.ValueOf(examples[r.IntN(len(examples))])
+	if v := random(r, example.Type(), depth); !v.IsZero() {
+		return v
+	}
+	return example
+}
+
 // fill assigns a random value to v.
 func fill(r *rand.Rand, v reflect.Value, depth int) {
 	t := v.Type()
@@ -77,7 +91,7 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 	case v.CanFloat():
 		v.SetFloat([]float64{1, -0.1, 1e30}[r.IntN(3)])
 	case kind == reflect.Interface:
-		v.Set(reflect.ValueOf([]any{false, "", int64(1), 1.0, []any{nil, 0.5}, map[string]any{"a": []any{}}}[r.IntN(6)]))
+		v.Set(dynamic(r, depth))
 	case kind == reflect.Pointer:
 		v.Set(random(r, t.Elem(), depth-1).Addr())
 	case kind == reflect.Map:
