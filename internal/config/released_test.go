@@ -56,6 +56,7 @@ var released = []struct {
 	{"MPREG_STUCK_WORKER_TIMEOUT", "StuckWorkerTimeout", time.Duration(0), "3m", 3 * time.Minute},
 	{"MPREG_PREFER", "Prefer", []string(nil), "zone-a,rack 1", []string{"zone-a", "rack 1"}},
 	{"MPREG_STRICT_SECURITY", "StrictSecurity", false, "true", true},
+	{"MPREG_MEMORY_LIMIT_BYTES", "MemoryLimitBytes", int64(0), "1048576", int64(1 << 20)}, // 0: the node finds its limit
 }
 
 // TestReleasedEnvironment: a node that is configured for a released version starts

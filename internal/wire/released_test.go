@@ -28,7 +28,7 @@ import (
 
 // releasedHash is the hash of the files in testdata/released. It changes only when a
 // release adds its vectors; test/releasetest checks that none is missing.
-const releasedHash = "14017a67455c3dcc284e4098139a76b6af3ecb918e73b1831de37407b6c25887"
+const releasedHash = "4fd75be71aa99eafc9f0002d37bcdfb8d323ce091d4e33b33220d77804493c72"
 
 func TestReleasedVectorsAreFrozen(t *testing.T) {
 	hash := sha256.New()

@@ -164,6 +164,13 @@ var seventhShapeRequests = []shapeRequest{
 	{200, request{"POST /page/problems", gzipped(`{"catalogs":[[{"name":"add"}]],"nodes":[{"catalog":0}]}`), ""}},
 }
 
+// eighthShapeRequests are the shapeRequests that first appeared in eighthRelease.
+var eighthShapeRequests = []shapeRequest{
+	{200, request{"POST /call/add?each=back*&require_shards=1", "[1,2]", ""}},
+	{503, request{"POST /call/add?each=back*&require_shards=2", "[1,2]", ""}},
+	{400, request{"POST /call/add?require_shards=1", "[1,2]", ""}},
+}
+
 var shapeRequests = []shapeRequest{
 	{200, request{"GET /", "", ""}},
 	{200, request{"GET /page/mpreg.mjs", "", ""}},
@@ -228,6 +235,9 @@ func TestHTTP(t *testing.T) {
 		}
 		if old.includes(t, seventhRelease) {
 			shaped = slices.Concat(shaped, seventhShapeRequests)
+		}
+		if old.includes(t, eighthRelease) {
+			shaped = slices.Concat(shaped, eighthShapeRequests)
 		}
 		for _, r := range exact {
 			if got, want := compare(r, http.StatusOK); got.body != want.body {
