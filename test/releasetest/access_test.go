@@ -62,7 +62,7 @@ func (c credentials) serve(v *version, name, token string, flags ...string) *nod
 // TestAccessDecisions compares the results of "mpreg access check" in both versions.
 func TestAccessDecisions(t *testing.T) {
 	eachReleaseSince(t, secondRelease, func(t *testing.T, old, today *version) {
-		text := readFile(t, accessFile(t)) + providerAccess + withoutAudience
+		text := readFile(t, accessFile(t)) + providerAccess + withoutAudience + nodeCallTrial + nodeCallAccess
 		if absent := missing(submatches(t, `(?m)^\[*(\w+)`, text), old.grep(t, `toml:"(\w+)`, "access/*.go")); len(absent) > 0 {
 			t.Errorf("testdata/access.toml lacks %q", absent)
 		}

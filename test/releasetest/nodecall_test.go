@@ -73,7 +73,7 @@ func connectAs(t *testing.T, ca *testkit.CA, url, holder string) *mpreg.Client {
 	cert, key := ca.Issue(holder)
 	option, err := mpreg.TLSFromFiles(mpreg.TLSFiles{Cert: cert, Key: key, CA: ca.File})
 	testkit.Must(t, err)
-	return nodetest.Connect(t, url, option)
+	return nodetest.Connect(t, url, option, mpreg.WithoutDiscovery()) // the tests choose the coordinator
 }
 
 // TestNoCallPassesNodeCallThroughRelease has a released node coordinate or relay every call to a provider with the rule.
