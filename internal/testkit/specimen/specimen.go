@@ -1,5 +1,6 @@
 // Package specimen provides values that combine each kind of Go type with each set of marshal methods, in each
-// position. Tests send them through mpreg, and compare the outcome with that of encoding/json.
+// position, and each struct tag with each kind of content. Tests send them through mpreg, and compare the outcome with
+// that of encoding/json, or of a release.
 //
 // It imports nothing of mpreg, so that test/releasetest can compile it against every release.
 package specimen

@@ -10,11 +10,14 @@ import (
 	"strings"
 )
 
-// fetchAll asks a node for each handwritten input over HTTP, as curl would, and returns a line for each outcome.
+// fetchAll asks a node for each handwritten or tagged input over HTTP, as curl would, and returns a line for each outcome.
 func fetchAll(ctx context.Context, nodeURL string) (string, error) {
 	var lines strings.Builder
 	url := httpURL(nodeURL) + "/call/make"
-	for id, subjects := range handwrittenSubjects() {
+	for id, in := range inputs {
+		if in.generated && !in.tagged {
+			continue
+		}
 		status, body, err := fetch(ctx, http.MethodPost, url, fmt.Sprintf("[%q]", id))
 		if err != nil {
 			return "", err
@@ -25,10 +28,10 @@ func fetchAll(ctx context.Context, nodeURL string) (string, error) {
 		case status != http.StatusOK:
 			failure := fmt.Append(nil, "error: status ", status)
 			texts = [][]byte{failure, failure}
-		case inputs[id].isPair() && json.Unmarshal(body, &pair) == nil:
+		case in.isPair() && json.Unmarshal(body, &pair) == nil:
 			texts = [][]byte{pair.A, pair.B}
 		}
-		for i, subject := range subjects {
+		for i, subject := range in.subjects() {
 			fmt.Fprintf(&lines, "%s route=result codec=json path=direct receiver=http\t%s\n", subject, abbreviate(string(texts[i])))
 		}
 	}

@@ -93,6 +93,7 @@ type input struct {
 	declared  any         // has the type that a typed receiver declares
 	static    *staticType // nil unless the input is a value of this file, alone
 	generated bool        // there are thousands of these, so each takes only some routes
+	tagged    bool        // it is generated, but has every codec and path, because no handwritten input varies its tags
 }
 
 // id identifies the input between processes. An index would not, because the specimens depend on the version of Go.
@@ -148,6 +149,9 @@ func specimenInputs() (all []input) {
 	}
 	for _, p := range generated {
 		all = append(all, pairInput(p, true))
+	}
+	for _, s := range specimen.AllTagged() {
+		all = append(all, input{names: []string{s.Name}, sent: s.Value, declared: s.Value, generated: true, tagged: true})
 	}
 	for seed := range uint64(2) {
 		for _, s := range specimen.All(seed) {

@@ -8,8 +8,10 @@ import (
 	"iter"
 	"log/slog"
 	"os"
+	"reflect"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit/specimen"
 )
 
 // goLoc is the loc of a node's functions. A worker's functions of the same names have the name of its language.
@@ -74,6 +76,11 @@ func register(s *mpreg.Server) {
 				_ = s.Register(route+"."+id, fn) // a type that is rejected has no schema, which is an outcome too
 			}
 		}
+	}
+	for tag, t := range specimen.TaggedTypes() {
+		signature := reflect.FuncOf([]reflect.Type{t}, []reflect.Type{t}, false)
+		identity := reflect.MakeFunc(signature, func(args []reflect.Value) []reflect.Value { return args })
+		_ = s.Register("call-schema."+tag+":all", mpreg.Func(identity.Interface(), mpreg.Params("x"))) // as above
 	}
 }
 

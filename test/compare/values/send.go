@@ -44,7 +44,8 @@ func (t trial) includes(in input, r route) bool {
 	}
 	// The choice depends only on names, so that a new input does not move the others to other routes.
 	hash := crc32.ChecksumIEEE(fmt.Append(nil, in.names, r.name))
-	return t.generated && (r.isPlain() || hash%generatedShare == 0)
+	isSent := t.generated || in.tagged && t.worker == ""
+	return isSent && (r.isPlain() || hash%generatedShare == 0)
 }
 
 // senders is the number of concurrent calls, which share system calls and so take less time.
