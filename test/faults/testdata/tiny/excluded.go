@@ -1,0 +1,5 @@
+//go:build never
+
+package tiny
+
+func Excluded() { calls++ }
