@@ -34,31 +34,16 @@ func OutcomeOf(e *rpcerr.Error) Outcome {
 
 // Classify is like [OutcomeOf] for an error whose details are unknown.
 func Classify(code rpcerr.Code, executed rpcerr.Executed) Outcome {
-	switch code {
-	case rpcerr.Internal, rpcerr.Unavailable, rpcerr.ResourceExhausted, rpcerr.DeadlineExceeded, rpcerr.InvalidRequest:
+	switch started := executed != rpcerr.ExecutedNo; {
+	case code.Has(rpcerr.Fault), code.Has(rpcerr.Unserved) && !started: // what is missing is a provider, and not a record
 		return Fault
-	case rpcerr.NotFound:
-		if executed == rpcerr.ExecutedNo { // what is missing is a provider, and not a record
-			return Fault
-		}
-		return Answer
-	case rpcerr.InvalidArgument, rpcerr.PermissionDenied, rpcerr.Unauthenticated:
-		if executed == rpcerr.ExecutedNo { // a node has rejected the call, perhaps because of a wrong version or rule
-			return Error
-		}
+	case code.Has(rpcerr.Answer) && started, code >= rpcerr.FirstApplicationCode:
 		return Answer
 	}
-	if code >= rpcerr.FirstApplicationCode {
-		return Answer
-	}
-	return Error
+	return Error // also if a node has rejected the call, perhaps because of a wrong version or rule
 }
 
 // IsRejection reports whether an error means that a limit, a rule or its arguments kept a call from starting.
 func IsRejection(code rpcerr.Code, executed rpcerr.Executed) bool {
-	switch code {
-	case rpcerr.DeadlineExceeded, rpcerr.Canceled, rpcerr.NotFound, rpcerr.Unavailable:
-		return false
-	}
-	return executed == rpcerr.ExecutedNo
+	return !code.Has(rpcerr.Interruption|rpcerr.Unserved) && executed == rpcerr.ExecutedNo
 }

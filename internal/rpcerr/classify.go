@@ -24,15 +24,11 @@ func Retryable(err error) bool {
 	if e.Executed != ExecutedNo {
 		return false
 	}
-	switch e.Code {
-	case Unavailable, NotFound:
-		return true
-	case ResourceExhausted:
+	if e.Code == ResourceExhausted {
 		limit, _ := e.Details[DetailLimit].(string)
 		return IsLoadLimit(limit)
-	default:
-		return false
 	}
+	return e.Code.Has(Unserved)
 }
 
 // IsRelayDenied reports whether a provider has rejected a call only because of a node that relayed it. err may be nil.

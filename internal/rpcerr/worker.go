@@ -4,7 +4,7 @@ package rpcerr
 // The function ran, so the worker's claims about location and execution status are dropped.
 func FromWorker(reported *Error) *Error {
 	e := &Error{Code: reported.Code, Message: reported.Message, Executed: ExecutedYes, Details: reported.Details}
-	if _, known := codeNames[e.Code]; !known && e.Code < FirstApplicationCode {
+	if !e.Code.IsDefined() && e.Code < FirstApplicationCode {
 		e.Code = Failed
 	}
 	if e.Message == "" {

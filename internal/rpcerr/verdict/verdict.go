@@ -27,7 +27,7 @@ func Of(err error) Verdict {
 	}
 	e := rpcerr.From(err)
 	switch {
-	case e.Code == rpcerr.Canceled, e.Code == rpcerr.DeadlineExceeded:
+	case e.Code.Has(rpcerr.Interruption):
 		return Interrupted
 	case e.Executed == rpcerr.ExecutedYes:
 		return Failed
