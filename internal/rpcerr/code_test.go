@@ -102,6 +102,10 @@ var listings = []listing{
 		entry: `(?m)^\| (\d+) \| ` + quotedName + " \\| `mpreg\\.(\\w+)` \\| [^ |]", want: "{number} {name} {Go}",
 	},
 	{
+		file: "docs/reference/errors.md", where: "the codes that count as faults",
+		part: `(?s)counts these codes as \[faults\](.*?)\n\n`, entry: quotedName, want: "{name}", filter: with(rpcerr.Fault),
+	},
+	{
 		file: "docs/guides/http.md", where: `the table under "Errors"`,
 		part: `(?s)\| Status \| Code \|(.*?)\n\n`, entry: `(?m)^\| (\d{3}) \|(?P<each>.*)`, each: quotedName, want: "{status} {name}",
 		others: []string{"413 resource_exhausted", "415 invalid_request", "421 permission_denied"},
