@@ -1,0 +1,79 @@
+package mpreg_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/config"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+)
+
+// The application's server may request certificates without verifying them. Its callers can then present any name, so
+// no setting may treat such a certificate as a credential.
+func TestUnverifiedCertificateIsNoCredential(t *testing.T) {
+	ca := testkit.NewCA(t)
+	cert, key := ca.Issue("node")
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	testkit.Must(t, err)
+	mutual := mpreg.WithTLS(&tls.Config{
+		Certificates: []tls.Certificate{pair}, ClientCAs: ca.Trusted().RootCAs, ClientAuth: tls.RequireAndVerifyClientCert,
+	})
+	name := filepath.Join(t.TempDir(), "access.toml")
+	testkit.Must(t, os.WriteFile(name, []byte("[[caller]]\nname = 'ann'\ncertificate = 'ann.example.com'\ncall = ['*']\n"), 0o600))
+	file, err := access.Open(name)
+	testkit.Must(t, err)
+
+	chain := []*x509.Certificate{{DNSNames: []string{"ann.example.com"}}}
+	request := func(token string, verified ...[]*x509.Certificate) *http.Request {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/call/ping", http.NoBody)
+		r.Header = config.AuthHeader(token)
+		r.TLS.PeerCertificates, r.TLS.VerifiedChains = chain, verified
+		return r
+	}
+	for name, c := range map[string]struct {
+		config  mpreg.Config
+		options []mpreg.ServerOption
+	}{
+		"strict mutual WithTLS": {mpreg.Config{StrictSecurity: true}, []mpreg.ServerOption{mutual}},
+		"Config.TLSClientCA":    {config: mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}},
+		"access.Certificate":    {options: []mpreg.ServerOption{mpreg.WithAuthenticator(access.Certificate("ann.example.com", mpreg.Identity{Name: "ann"}))}},
+		"access file":           {options: file.Options(testkit.Quiet)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := nodetest.Serve(t, c.config, c.options...)
+			s.MustRegister("ping", func() {})
+			if _, err := s.ClientFor(request("", chain)); err != nil {
+				t.Errorf("ClientFor with a verified certificate: %v", err)
+			}
+			for _, token := range []string{"", "invalid"} { // only a request with a token gets as far as the authenticator
+				_, err := s.ClientFor(request(token))
+				testkit.WantError(t, "ClientFor with the token "+token, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+				w := httptest.NewRecorder()
+				s.HTTP().ServeHTTP(w, request(token))
+				if w.Code != http.StatusUnauthorized {
+					t.Errorf("Server.HTTP with the token %q: got status %d, want 401", token, w.Code)
+				}
+			}
+		})
+	}
+
+	t.Run("mutual WithTLS warns", func(t *testing.T) {
+		s := nodetest.Serve(t, mpreg.Config{}, mutual)
+		clientFor(t, s, request("", chain))
+		if got := securityWarnings(s); got != "" {
+			t.Errorf("after a verified certificate, got the warning %q, want none", got)
+		}
+		clientFor(t, s, request(""))
+		if securityWarnings(s) == "" {
+			t.Error("after an unverified certificate, got no warning")
+		}
+	})
+}
