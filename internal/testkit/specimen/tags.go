@@ -2,12 +2,11 @@ package specimen
 
 import (
 	"encoding/json"
-	"fmt"
-	"maps"
 	"math"
 	"net/netip"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -139,7 +138,7 @@ type Tagged struct {
 	Value any
 }
 
-// AllTagged returns each tag on each content.
+// AllTagged returns each tag on each content, sorted by name.
 func AllTagged() (all []Tagged) {
 	for tagName, tag := range tags {
 		for contentName, c := range contents {
@@ -153,26 +152,8 @@ func AllTagged() (all []Tagged) {
 			all = append(all, Tagged{tagName + ":" + contentName, v.Interface()})
 		}
 	}
+	slices.SortFunc(all, func(a, b Tagged) int { return strings.Compare(a.Name, b.Name) })
 	return all
-}
-
-// TaggedTypes returns a struct for the name of each tag, in which a field of each type of content has that tag. A tag with
-// a name would give all fields one key, so each is in a struct of its own.
-func TaggedTypes() map[string]reflect.Type {
-	byName := make(map[string]reflect.Type)
-	for _, c := range contents {
-		byName[c.value.Type().String()] = c.value.Type()
-	}
-	structs := make(map[string]reflect.Type)
-	for tagName, tag := range tags {
-		var fields []reflect.StructField
-		for i, name := range slices.Sorted(maps.Keys(byName)) {
-			inner := taggedStruct(tag, reflect.StructField{Name: "F", Type: byName[name]})
-			fields = append(fields, reflect.StructField{Name: fmt.Sprint("F", i), Type: inner})
-		}
-		structs[tagName] = reflect.StructOf(fields)
-	}
-	return structs
 }
 
 func taggedStruct(tag reflect.StructTag, first reflect.StructField) reflect.Type {

@@ -77,10 +77,21 @@ func register(s *mpreg.Server) {
 			}
 		}
 	}
-	for tag, t := range specimen.TaggedTypes() {
+	registerTaggedSchemas(s)
+}
+
+// registerTaggedSchemas adds a function that takes and returns each type of tagged struct, under the name of its first value.
+func registerTaggedSchemas(s *mpreg.Server) {
+	registered := make(map[reflect.Type]bool)
+	for _, tagged := range specimen.AllTagged() {
+		t := reflect.TypeOf(tagged.Value)
+		if registered[t] {
+			continue
+		}
+		registered[t] = true
 		signature := reflect.FuncOf([]reflect.Type{t}, []reflect.Type{t}, false)
 		identity := reflect.MakeFunc(signature, func(args []reflect.Value) []reflect.Value { return args })
-		_ = s.Register("call-schema."+tag+":all", mpreg.Func(identity.Interface(), mpreg.Params("x"))) // as above
+		_ = s.Register("call-schema."+tagged.Name, mpreg.Func(identity.Interface(), mpreg.Params("x"))) // as in register
 	}
 }
 
