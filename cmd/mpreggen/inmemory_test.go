@@ -1,0 +1,176 @@
+package main
+
+import (
+	"go/parser"
+	"go/token"
+	"go/types"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// Loading a module takes up to a second, which is too slow for a test of each rule. So these helpers type-check a package
+// in memory, against outlines of its imports. In all source text, an apostrophe stands for a backquote.
+
+const shopPath = "example.com/shop"
+
+var outlines = map[string]string{
+	"context":       `package context; type Context interface{ Err() error }`,
+	"encoding/json": `package json; type Number string`,
+	"errors":        `package errors; func Join(...error) error { return nil }`,
+	"io":            `package io; type Reader interface{ Read([]byte) (int, error) }; type Writer interface{ Write([]byte) (int, error) }`,
+	"slices":        `package slices; func Concat[S any](s ...S) S { return s[0] }`,
+	"sync":          `package sync; type Mutex struct{ n int }; type RWMutex struct{ n int }; type Once struct{ n int }`,
+	"time":          `package time; type Time struct{ n *int }; func (Time) IsZero() bool { return false };` + methodPair("Text", "Time"),
+
+	"github.com/mpreg/mpreg": `package mpreg
+		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string)
+		func (Def[F]) Register(*Server, F, []string, ...FuncOption) error { return nil }
+		func (Def[F]) Bind(any, ...CallOption) (f F) { return }
+		var (Isolated func() FuncOption; Params, Doc func(...string) FuncOption; FromContext func(interface{ Err() error }) any)`,
+	"github.com/mpreg/mpreg/exact": `package exact; import "github.com/mpreg/mpreg"
+		func Register[F any](mpreg.Def[F], *mpreg.Server, any, []string, ...mpreg.FuncOption) error { return nil }
+		func Call[F any](interface{ Err() error }, mpreg.Def[F], []mpreg.CallOption, []any, ...any) error { return nil }
+		var ToMirror, FromMirror func(any, any) error`,
+
+	"example.com/other/time": `package time; type Zone int`,
+
+	"example.com/lib/internal/in": `package in; type Code int; type Part struct{ N int }; type Key struct{ n int };` + methodPair("Text", "Key"),
+	"example.com/lib": `package lib; import "example.com/lib/internal/in"
+		type (
+			Open struct{ N int; cache int }
+			Hiding struct{ Parts []struct{ Hash string 'json:"-"' }; cache int }
+			HidingEmbedded struct{ secrets; cache int }
+			HidingUnsent struct{ N int; cache secrets }
+			secrets struct{ Hash string 'json:"-"' }
+			Tree struct{ Next *Tree; cache int }
+			Inner struct{ Code in.Code; Part in.Part }
+			InnerKey struct{ Key in.Key }
+			level int
+			Level = level
+			Box[T any] struct{ t *T }
+			Boxes struct{ Of Box[level] }
+			Nested struct{ Of Box[map[int][]struct{ F func(level) }] }
+			Keyed struct{ Of Box[map[level]int] }
+			ViaAlias struct{ Of duration }
+			duration = Seconds
+			Seconds int
+			Private struct{ Part part }
+			part struct{ N int }
+			User struct{ N int }
+		)
+		` + methodPair("JSON", "Open", "Hiding", "HidingEmbedded", "HidingUnsent", "Tree", "Box[T]"),
+}
+
+// methodPair returns the marshal and unmarshal methods of a format for the named types.
+func methodPair(format string, names ...string) (text string) {
+	for _, name := range names {
+		text += "\nfunc (" + name + ") Marshal" + format + "() ([]byte, error) { return nil, nil }" +
+			"\nfunc (*" + name + ") Unmarshal" + format + "([]byte) error { return nil }\n"
+	}
+	return text
+}
+
+// A memoryLoader is an importer of outlines.
+type memoryLoader struct {
+	t      *testing.T
+	files  *token.FileSet
+	loaded map[string]*packages.Package
+}
+
+func (l *memoryLoader) Import(path string) (*types.Package, error) {
+	if l.loaded[path] == nil {
+		pkg, err := l.check(path, outlines[path])
+		testkit.Must(l.t, err)
+		pkg.Module = &packages.Module{Version: "v1.0.0"}
+		l.loaded[path] = pkg
+	}
+	return l.loaded[path].Types, nil
+}
+
+// check returns a package even if it has type errors.
+func (l *memoryLoader) check(path string, texts ...string) (pkg *packages.Package, err error) {
+	pkg = &packages.Package{ID: path, PkgPath: path, Fset: l.files}
+	for i, text := range texts {
+		if i == 0 {
+			text = strings.ReplaceAll(text, "'", "`")
+		}
+		file, err := parser.ParseFile(l.files, "source.go", text, parser.ParseComments|parser.SkipObjectResolution)
+		testkit.Must(l.t, err)
+		pkg.Syntax = append(pkg.Syntax, file)
+	}
+	pkg.Types, err = (&types.Config{Importer: l, Error: func(error) {}}).Check(path, l.files, pkg.Syntax, nil)
+	return pkg, err
+}
+
+const shopHeader = `package shop
+	import ("context"; "encoding/json"; "io"; "sync"; "time"; "example.com/lib"; zones "example.com/other/time")
+	type C = context.Context
+	type Seq[T any] = func(func(T, error) bool)
+	var _, _, _, _, _, _ = json.Number(""), io.Reader(nil), sync.Once{}, time.Time{}, lib.User{}, zones.Zone(0)
+`
+
+// A generated is the outcome of generating the interface S.
+type generated struct {
+	text     string // with single spaces between its words
+	warnings []string
+	err      error
+}
+
+// generateInMemory generates the interface S of the given declarations, and checks that any output compiles.
+func generateInMemory(t *testing.T, exact bool, declarations string) (out generated) {
+	t.Helper()
+	l := &memoryLoader{t: t, files: token.NewFileSet(), loaded: make(map[string]*packages.Package)}
+	pkg, _ := l.check(shopPath, shopHeader+declarations)
+	pkg.Imports, pkg.Module = l.loaded, new(packages.Module)
+	src := source{pkg}
+	o := options{prefix: "shop", exact: exact, warn: func(err error) { out.warnings = append(out.warnings, err.Error()) }}
+	s, err := (&generator{options: o, src: src, dst: newDestination(pkg), losses: newLossFinder(src, o.warn)}).newService("S")
+	if err != nil {
+		return generated{err: err}
+	}
+	text, err := s.render("// Generated.")
+	testkit.Must(t, err)
+	if _, err := l.check(shopPath, shopHeader+declarations, string(text)); err != nil {
+		t.Errorf("the output for %s does not compile: %v\n%s", declarations, err, text)
+	}
+	out.text = strings.ReplaceAll(strings.Join(strings.Fields(string(text)), " "), "`", "'")
+	return out
+}
+
+// A rule says what the generator makes of some declarations.
+type rule struct {
+	declarations string
+	want         string // a part of the output, or of the error
+}
+
+// taking returns an interface S whose method has a parameter of the given type, and further declarations.
+func taking(param string, declarations ...string) string {
+	return having("Do(c C, v "+param+") error", declarations...)
+}
+
+// having returns an interface S with the given methods, and further declarations.
+func having(methods string, declarations ...string) string {
+	return "type S interface{\n" + methods + "\n}\n" + strings.Join(declarations, "\n")
+}
+
+func wantOutputs(t *testing.T, exact bool, rules []rule) {
+	t.Helper()
+	for _, r := range rules {
+		if got := generateInMemory(t, exact, r.declarations); got.err != nil || !strings.Contains(got.text, r.want) {
+			t.Errorf("with -exact=%t and\n%s\nwant %s, got %v and:\n%s", exact, r.declarations, r.want, got.err, got.text)
+		}
+	}
+}
+
+func wantRefusals(t *testing.T, exact bool, rules []rule) {
+	t.Helper()
+	for _, r := range rules {
+		if got := generateInMemory(t, exact, r.declarations); got.err == nil || !strings.Contains(got.err.Error(), r.want) {
+			t.Errorf("with -exact=%t and\n%s\ngot %v, want an error with %q", exact, r.declarations, got.err, r.want)
+		}
+	}
+}
