@@ -62,6 +62,7 @@ linters:
             - "!${config-path}/mpregprom/**"
             - "!${config-path}/mpregotel/**"
             - "!${config-path}/dashboards/**"
+            - "!${config-path}/test/compare/workloads/**"
             - "!${config-path}/test/integrations/**"
             - "!${config-path}/test/oncalltest/**"
           deny:

@@ -7,6 +7,9 @@ ignore (
 	./test/chaos
 	./test/clienttest
 	./test/compare
+	./test/compare/costs
+	./test/compare/faketime
+	./test/compare/simnet
 	./test/compare/values
 	./test/compare/workloads
 	./test/hosttest

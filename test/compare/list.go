@@ -18,7 +18,8 @@ type Entry struct {
 	Parts    []string           // the parts of the suite that find the differences
 	Releases []string           // the releases that differ from the working tree, by their first seven digits
 	Input    map[string]Pattern // by dimension; a dimension that is not named may have any value
-	Was, Now Pattern
+	Was, Now Pattern            // each may be omitted if there is a Change
+	Change   string             // "more" or "less" if only a figure that has changed in that direction matches
 	Reason   string
 
 	File string `toml:"-"` // the name of the list
@@ -33,15 +34,18 @@ func (p *Pattern) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
+// matches reports whether the pattern matches text. An omitted pattern matches any.
+func (p Pattern) matches(text string) bool { return p.expr == nil || p.expr.MatchString(text) }
+
 func (e *Entry) String() string { return fmt.Sprintf("%s: %q", e.File, e.Reason) }
 
 func (e *Entry) matches(d Difference) bool {
 	for dimension, pattern := range e.Input {
-		if !pattern.expr.MatchString(d.Input.Get(dimension)) {
+		if !pattern.matches(d.Input.Get(dimension)) {
 			return false
 		}
 	}
-	return e.Was.expr.MatchString(d.Was) && e.Now.expr.MatchString(d.Now)
+	return e.Was.matches(d.Was) && e.Now.matches(d.Now) && (e.Change == "" || e.Change == d.change())
 }
 
 func (e *Entry) validate(parts, releases []string) error {
@@ -52,8 +56,10 @@ func (e *Entry) validate(parts, releases []string) error {
 		return fmt.Errorf("its parts are %q, want some of %q", e.Parts, parts)
 	case !isSelection(e.Releases, releases):
 		return fmt.Errorf("its releases are %q, want some of %q", e.Releases, releases)
-	case len(e.Input) == 0 || e.Was.expr == nil || e.Now.expr == nil:
-		return errors.New("it needs all of input, was and now, or it would also hide other differences")
+	case e.Change != "" && e.Change != more && e.Change != less:
+		return fmt.Errorf("its change is %q, want %q or %q", e.Change, more, less)
+	case len(e.Input) == 0 || e.Change == "" && (e.Was.expr == nil || e.Now.expr == nil):
+		return errors.New("it needs all of input, was and now, or input and change, or it would also hide other differences")
 	case !isSelection(slices.Collect(maps.Keys(e.Input)), dimensions):
 		return fmt.Errorf("its input has the dimensions %q, want some of %q", slices.Sorted(maps.Keys(e.Input)), dimensions)
 	}

@@ -59,6 +59,31 @@ func TestEntryMatchesOnlyItsDifferences(t *testing.T) {
 	}
 }
 
+func TestEntryMatchesOnlyItsDirection(t *testing.T) {
+	for _, test := range []struct{ was, now, change string }{
+		{"9", "10", "more"},
+		{"10", "9", "less"},
+		{"1 to 30", "40 to 100", "more"},
+		{"40 to 100", "1 to 30", "less"},
+		{"absent", "0", "more"},
+		{"absent", "present", "more"},
+		{"present", "absent", "less"},
+		{"buckets [1 2]", "absent", ""},
+		{"absent", "buckets [1 2]", ""},
+	} {
+		for _, change := range []string{"more", "less"} {
+			list, err := readList(t, strings.Split(entry, "was =")[0]+"change = '"+change+"'")
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, unknown := list.Match([]compare.Difference{{Input: "route=put", Was: test.was, Now: test.now}})
+			if matches := len(unknown) == 0; matches != (change == test.change) {
+				t.Errorf("an entry for %q matches %q becoming %q: %v", change, test.was, test.now, matches)
+			}
+		}
+	}
+}
+
 // An entry that an earlier one covers gets no difference, so the suite reports it as unused.
 func TestDifferenceBelongsToFirstEntry(t *testing.T) {
 	list, err := readList(t, entry+entry)
@@ -86,6 +111,7 @@ func TestInvalidEntries(t *testing.T) {
 		{`was = '12\.5'`, ``, "it needs all of input, was and now"},
 		{`now = 'intact.*'`, ``, "it needs all of input, was and now"},
 		{"input.route = 'literal|put'\ninput.mixed = ''", ``, "it needs all of input, was and now"},
+		{`was = '12\.5'`, `change = "fewer"`, `its change is "fewer"`},
 		{`'literal|put'`, `'(literal'`, "missing closing )"},
 		{`input.mixed`, `input.mixde`, `"It lost a digit.": its input has the dimensions ["mixde" "route"]`},
 		{`input.mixed`, `inptu.mixed`, "inptu"},

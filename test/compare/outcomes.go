@@ -14,7 +14,7 @@ type Input string
 // dimensions are the names that inputs and entries may use. README.md explains them.
 var dimensions = []string{
 	"value", "beside", "half", "field", "shape", "route", "codec", "path", "receiver", "mixed",
-	"workload", "host", "measure", "subject",
+	"option", "workload", "host", "incident", "phase", "measure", "subject",
 }
 
 func (in Input) validate() error {

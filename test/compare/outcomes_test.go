@@ -62,6 +62,7 @@ func TestVarying(t *testing.T) {
 		{"10 30", "29 40", "", ""},
 		{"10 30", "40 32", "10 to 30", "32 to 40"},
 		{"9 100", "8 8", "9 to 100", "8"},
+		{"- 1", "- 5", "", ""},
 		{"1 3", "- -", "1 to 3", "absent"},
 	} {
 		var want []compare.Difference

@@ -40,8 +40,8 @@ func observe(runs []Outcomes, in Input) observations {
 func (o observations) overlaps(other observations) bool {
 	low, high, isRange := o.bounds()
 	otherLow, otherHigh, otherIsRange := other.bounds()
-	if isRange && otherIsRange {
-		return 100*max(low, otherLow) <= (100+tolerancePercent)*min(high, otherHigh)
+	if isRange && otherIsRange && 100*max(low, otherLow) <= (100+tolerancePercent)*min(high, otherHigh) {
+		return true
 	}
 	return slices.ContainsFunc(o, func(outcome string) bool { return slices.Contains(other, outcome) })
 }
@@ -69,4 +69,36 @@ func (o observations) String() string {
 		return strconv.Itoa(low)
 	}
 	return fmt.Sprintf("%d to %d", low, high)
+}
+
+// These are the directions in which a figure can change.
+const (
+	more = "more"
+	less = "less"
+)
+
+// change returns the direction of a difference that [Varying] has found, or "" if its outcomes are not figures.
+func (d Difference) change() string {
+	was, wasFigure := upperBound(d.Was)
+	now, isFigure := upperBound(d.Now)
+	switch {
+	case !wasFigure || !isFigure:
+		return ""
+	case now > was:
+		return more
+	}
+	return less
+}
+
+// upperBound reads what observations.String has written. A signal that is present ranks above one that is absent, as does any
+// count.
+func upperBound(outcome string) (n int, ok bool) {
+	switch outcome {
+	case Absent:
+		return -1, true
+	case "present":
+		return 1, true
+	}
+	n, err := strconv.Atoi(outcome[strings.LastIndexByte(outcome, ' ')+1:])
+	return n, err == nil
 }

@@ -19,9 +19,9 @@ import (
 )
 
 var (
-	compareSelf = flag.Bool("compare.self", false, "compare each release with itself, which must show no difference")
-	printAll    = flag.Bool("compare.all", false, "print every difference, including the listed ones")
-	onlyPairs   = flag.String("compare.pairs", "", `run only the workloads whose "WORKLOAD HOST" contains this text`)
+	compareSelf  = flag.Bool("compare.self", false, "compare each release with itself, which must show no difference")
+	printAll     = flag.Bool("compare.all", false, "find and print every difference, including the listed ones")
+	onlyMatching = flag.String("compare.only", "", `run only the scenarios whose "WORKLOAD HOST INCIDENT" matches this regular expression`)
 )
 
 // A comparison is one part of the suite for one release; see test/compare/README.md.
@@ -32,14 +32,17 @@ type comparison struct {
 
 // comparisons are the parts of the suite. Each returns the differences that it has found.
 var comparisons = []struct {
-	part string
-	run  func(*testing.T, comparison) []compare.Difference
+	part  string
+	since string // the oldest release that the part compares with
+	run   func(*testing.T, comparison) []compare.Difference
 }{
-	{"go-values", compareGoValues},
-	{"python-values", comparePythonValues},
-	{"javascript-values", compareJavaScriptValues},
-	{"models", compareModels},
-	{"workloads", compareWorkloads},
+	{"go-values", sixthRelease, compareGoValues},
+	{"python-values", sixthRelease, comparePythonValues},
+	{"javascript-values", sixthRelease, compareJavaScriptValues},
+	{"models", sixthRelease, compareModels},
+	{"workloads", sixthRelease, compareWorkloads},
+	{"incidents", seventhRelease, compareIncidents},
+	{"costs", seventhRelease, compareCosts},
 }
 
 // TestCompare runs the same programs with a release and with the working tree. Each difference between their outcomes
@@ -48,6 +51,9 @@ func TestCompare(t *testing.T) {
 	lists := readLists(t)
 	eachReleaseSince(t, sixthRelease, func(t *testing.T, old, today *version) {
 		for _, c := range comparisons {
+			if !old.includes(t, c.since) {
+				continue
+			}
 			t.Run(c.part, func(t *testing.T) {
 				setup := comparison{old, today, lists.For(c.part, filepath.Base(old.tree)[:7])}
 				if *compareSelf {
@@ -86,7 +92,7 @@ func checkDifferences(t *testing.T, listed compare.List, differences []compare.D
 		switch found := known[entry]; {
 		case len(found) > 0:
 			t.Logf("%s: %s", entry, sample(found, 1))
-		case *onlyPairs == "":
+		case *onlyMatching == "":
 			t.Errorf("this entry matches no difference. Remove this part or release from it, or delete it:\n%s", entry)
 		}
 	}
@@ -190,11 +196,15 @@ func buildProgram(t *testing.T, tree, name string) string {
 		}
 		program := "./test/compare/" + name
 		overlay := filepath.Join(dir, "overlay.json")
-		if err := writeOverlay(overlay, tree, program, "internal/testkit/specimen"); err != nil {
+		if err := writeOverlay(overlay, tree, program, "internal/testkit/specimen", "test/compare/simnet", "test/compare/faketime"); err != nil {
 			return "", err
 		}
 		binary := filepath.Join(dir, name)
-		return binary, compile(tree, binary, "-overlay="+overlay, program)
+		args := []string{"-overlay=" + overlay}
+		if filepath.Base(tree) == sixthRelease {
+			args = append(args, "-tags=sixthrelease")
+		}
+		return binary, compile(tree, binary, append(args, program)...)
 	})
 	testkit.Must(t, err)
 	return binary

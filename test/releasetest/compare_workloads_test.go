@@ -2,84 +2,144 @@ package releasetest_test
 
 import (
 	"cmp"
+	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/test/compare"
 )
 
-// maxConfirmed is the number of pairs with unlisted differences after which the others are not run again. The test has
-// failed by then, and a change that affects every pair would otherwise take many times as long.
+// maxConfirmed is the number of scenarios with unlisted differences after which the others are not run again. The test has
+// failed by then, and a change that affects every scenario would otherwise take many times as long.
 const maxConfirmed = 4
 
-// A workloadComparison compares the pairs of a workload and a host. It is safe for concurrent use.
-type workloadComparison struct {
+// A programComparison compares the builds of a program whose outcomes vary. It is safe for concurrent use.
+type programComparison struct {
 	t          *testing.T
-	old, today string // the builds of test/compare/workloads
+	old, today string // the builds
 	listed     compare.List
-	confirmed  atomic.Int32 // pairs that have an unlisted difference
+	confirmed  atomic.Int32 // scenarios that have an unlisted difference
+
+	observe func(compare.Outcomes) // gets each run, unless it is nil
+}
+
+func (c comparison) ofProgram(t *testing.T, name string) *programComparison {
+	return &programComparison{t: t, old: buildProgram(t, c.old.tree, name), today: buildProgram(t, c.today.tree, name), listed: c.listed}
 }
 
 func compareWorkloads(t *testing.T, c comparison) []compare.Difference {
-	w := &workloadComparison{
-		t:      t,
-		old:    buildProgram(t, c.old.tree, "workloads"),
-		today:  buildProgram(t, c.today.tree, "workloads"),
-		listed: c.listed,
-	}
-	pairs := strings.Split(strings.TrimSpace(run(t, w.today)), "\n")
-	pairs = slices.DeleteFunc(pairs, func(pair string) bool { return !strings.Contains(pair, *onlyPairs) })
-	if len(pairs) == 0 {
-		t.Fatalf("no pair of a workload and a host contains %q", *onlyPairs)
-	}
-	t.Logf("comparing %d pairs of a workload and a host", len(pairs))
-
-	differences := make([][]compare.Difference, len(pairs))
-	processors := make(chan struct{}, runtime.GOMAXPROCS(0))
-	var wg sync.WaitGroup
-	for i, pair := range pairs {
-		processors <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-processors }()
-			workload, host, _ := strings.Cut(pair, " ")
-			differences[i] = w.comparePair(workload, host)
-		})
-	}
-	wg.Wait()
-	if w.confirmed.Load() >= maxConfirmed {
-		t.Logf("further pairs may differ too: the search ends after %d", maxConfirmed)
-	}
-	return slices.Concat(differences...)
+	return c.ofProgram(t, "workloads").compareScenarios("healthy")
 }
 
-func (w *workloadComparison) comparePair(workload, host string) []compare.Difference {
-	differences, err := compare.Repetition{
-		Released: func() compare.Outcomes { return w.runPair(w.old, workload, host) },
-		Current:  func() compare.Outcomes { return w.runPair(w.today, workload, host) },
-		Listed:   w.listed,
-		Name:     compare.Input("workload=" + workload + " host=" + host),
-		GiveUp:   func() bool { return w.t.Failed() || w.confirmed.Load() >= maxConfirmed },
-	}.Run()
-	if err != nil {
-		w.t.Errorf("%s on %s: %v", workload, host, err)
+func compareIncidents(t *testing.T, c comparison) []compare.Difference {
+	p := c.ofProgram(t, "workloads")
+	var noticed sync.Map // by incident
+	p.observe = func(outcomes compare.Outcomes) {
+		for input, outcome := range outcomes {
+			if isTrouble(input.Get("measure"), outcome) {
+				noticed.Store(input.Get("incident"), true)
+			} else {
+				noticed.LoadOrStore(input.Get("incident"), false)
+			}
+		}
 	}
-	if _, unknown := w.listed.Match(differences); len(unknown) > 0 {
-		w.confirmed.Add(1)
+	differences := p.compareScenarios("incidents")
+	// An incident that a mistake has made harmless would leave all versions healthy, and so compare nothing.
+	for incident, isNoticed := range noticed.Range {
+		if isNoticed == false && *onlyMatching == "" {
+			t.Errorf("no workload notices the incident %s: no call fails or waits for a second, and nothing is logged", incident)
+		}
 	}
 	return differences
 }
 
-// runPair returns the outcomes of one run, or nil if the program has failed, as it does for lack of memory.
-func (w *workloadComparison) runPair(program, workload, host string) compare.Outcomes {
-	out, crash := runCommand(w.t, program, workload, host)
+func isTrouble(measure, outcome string) bool {
+	milliseconds, _ := strconv.Atoi(outcome)
+	return measure == "error" || measure == "warning" || measure == "start-max-ms" && milliseconds >= 1000
+}
+
+func compareCosts(t *testing.T, c comparison) []compare.Difference {
+	if *onlyMatching != "" {
+		t.Skip("-compare.only selects scenarios, and this part has none")
+	}
+	return c.ofProgram(t, "costs").compare("route=all")
+}
+
+// compareScenarios compares the scenarios in one of the lists of test/compare/workloads.
+func (p *programComparison) compareScenarios(list string) []compare.Difference {
+	wanted, err := regexp.Compile(*onlyMatching)
+	testkit.Must(p.t, err)
+	scenarios := strings.Split(strings.TrimSpace(run(p.t, p.today, list)), "\n")
+	scenarios = slices.DeleteFunc(scenarios, func(s string) bool { return !wanted.MatchString(s) })
+	if len(scenarios) == 0 {
+		p.t.Fatalf("no scenario of this part matches %q", *onlyMatching)
+	}
+	p.t.Logf("comparing %d scenarios", len(scenarios))
+
+	differences := make([][]compare.Difference, len(scenarios))
+	processors := make(chan struct{}, runtime.GOMAXPROCS(0))
+	var wg sync.WaitGroup
+	for i, scenario := range scenarios {
+		processors <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-processors }()
+			args := strings.Fields(scenario)
+			differences[i] = p.compare(scenarioName(args), args...)
+		})
+	}
+	wg.Wait()
+	if p.hasFoundEnough() {
+		p.t.Logf("further scenarios may differ too: without -compare.all, the search ends after %d", maxConfirmed)
+	}
+	return slices.Concat(differences...)
+}
+
+func scenarioName(args []string) compare.Input {
+	var words []string
+	for i, dimension := range []string{"workload", "host", "incident"}[:len(args)] {
+		words = append(words, dimension+"="+args[i])
+	}
+	return compare.Input(strings.Join(words, " "))
+}
+
+func (p *programComparison) hasFoundEnough() bool {
+	return !*printAll && p.confirmed.Load() >= maxConfirmed
+}
+
+// compare runs both builds with the same arguments.
+func (p *programComparison) compare(name compare.Input, args ...string) []compare.Difference {
+	differences, err := compare.Repetition{
+		Released: func() compare.Outcomes { return p.run(name, p.old, args) },
+		Current:  func() compare.Outcomes { return p.run(name, p.today, args) },
+		Listed:   p.listed,
+		Name:     name,
+		GiveUp:   func() bool { return p.t.Failed() || p.hasFoundEnough() },
+	}.Run()
+	if err != nil {
+		p.t.Errorf("%s: %v", name, err)
+	}
+	if _, unknown := p.listed.Match(differences); len(unknown) > 0 {
+		p.confirmed.Add(1)
+	}
+	return differences
+}
+
+// run returns the outcomes of one run, or nil if the program has failed, as it does for lack of memory.
+func (p *programComparison) run(name compare.Input, program string, args []string) compare.Outcomes {
+	out, crash := runCommand(p.t, append([]string{program}, args...)...)
 	outcomes, err := compare.Parse(out)
 	if err := cmp.Or(crash, err); err != nil {
-		w.t.Logf("%s on %s has failed: %.1000v", workload, host, err)
+		p.t.Logf("%s has failed: %.1000v", name, err)
 		return nil
+	}
+	if p.observe != nil {
+		p.observe(outcomes)
 	}
 	return outcomes
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -19,6 +19,7 @@ type caller struct {
 	client *mpreg.Client
 	http   *http.Client
 	url    string        // the node's HTTP URL
+	token  tokenFunc     // for HTTP
 	nodes  int           // in the cluster
 	pause  time.Duration // after each item of a stream
 }
@@ -37,6 +38,11 @@ func checkSize(got, want int, err error) error {
 func call(ctx context.Context, c caller, t task) error {
 	result, err := workDef.Bind(c.client)(ctx, t)
 	return checkSize(len(result), t.Size, err)
+}
+
+func keyedCall(ctx context.Context, c caller, t task) error {
+	c.client = c.client.With(mpreg.Key(t.Turn % 7))
+	return call(ctx, c, t)
 }
 
 func stream(ctx context.Context, c caller, t task) error {
@@ -111,20 +117,28 @@ func overHTTP(ctx context.Context, c caller, t task) error {
 	if err != nil {
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+"/call/work", bytes.NewReader(body))
+	result, err := c.post(ctx, "/call/work", bytes.NewReader(body))
+	return checkSize(len(result), t.Size, err)
+}
+
+func (c caller) post(ctx context.Context, path string, body io.Reader) (result []byte, _ error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url+path, body)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	request.Header.Set("Authorization", "Bearer "+clientToken) // a node without an access file ignores it
+	token, err := c.token(ctx)
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Authorization", "Bearer "+token) // a node that requires none ignores it
 	response, err := c.http.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return fmt.Errorf("status %d", response.StatusCode)
+		return nil, readHTTPFailure(response)
 	}
-	var result []byte
 	err = json.NewDecoder(response.Body).Decode(&result)
-	return checkSize(len(result), t.Size, err)
+	return result, err
 }

@@ -5,22 +5,21 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/access"
-	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // A host is an application that embeds the nodes, and its surroundings.
 type host struct {
 	gateway      bool          // callers connect to a node without functions
+	spare        bool          // one more node without functions can be a relay, or a second gateway
+	metrics      bool          // nodes export metrics
 	latency      time.Duration // of each connection, one way
 	nodesCache   bool          // nodes have a caching interceptor
 	clientsCache bool          // all clients share a caching interceptor
@@ -46,9 +45,7 @@ call = ["work", "stream", "consume", "echo", "mpreg.*"]
 `
 )
 
-func (h host) serverOptions(t *testing.T, r *report) []mpreg.ServerOption {
-	log := slog.New(warningRecorder{r})
-	options := []mpreg.ServerOption{mpreg.WithLogger(log)}
+func (h host) serverOptions(t *testing.T, log *slog.Logger) (options []mpreg.ServerOption) {
 	if h.nodesCache {
 		options = append(options, mpreg.WithInterceptors(new(resultCache).intercept))
 	}
@@ -75,24 +72,14 @@ func openAccessFile(t *testing.T) *access.File {
 // clientCache is the cache of a host whose clients have one.
 var clientCache resultCache
 
-// newCaller returns a caller that connects to node 0 with its first call.
-func (h host) newCaller(t *testing.T, cluster *mpregtest.Cluster, r *report) caller {
-	options := []mpreg.ClientOption{mpreg.WithLogger(slog.New(warningRecorder{r})), mpreg.WithoutDiscovery()}
+func (h host) clientOptions() (options []mpreg.ClientOption) {
 	if h.clientsCache {
 		options = append(options, mpreg.WithInterceptors(clientCache.intercept))
 	}
 	if h.accessFile {
 		options = append(options, mpreg.WithToken(clientToken))
 	}
-	transport := &http.Transport{DialContext: cluster.Dial}
-	t.Cleanup(transport.CloseIdleConnections)
-	node := cluster.Node(0)
-	return caller{
-		client: node.Client(options...),
-		http:   &http.Client{Transport: transport},
-		url:    "http" + strings.TrimPrefix(node.URL(), "ws"),
-		nodes:  len(cluster.Nodes()),
-	}
+	return options
 }
 
 // A resultCache keeps small results by all that an interceptor can see of a call, except its headers.

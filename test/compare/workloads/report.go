@@ -2,45 +2,60 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"runtime/metrics"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
-
-	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/mpregtest"
 )
+
+// A phase is the part of a scenario to which an outcome belongs.
+type phase string
+
+const (
+	noPhase phase = ""       // the whole scenario
+	during  phase = "during" // calls that were sent until the end of the incident, or the state at that time
+	after   phase = "after"  // calls that were sent later
+	atEnd   phase = "end"    // the state at the end of the scenario
+	excess  phase = "excess" // the calls that cause an overload
+)
+
+// A signal names an outcome within its scenario.
+type signal struct {
+	phase            phase
+	measure, subject string
+}
+
+// present is the outcome of a signal that has no value, such as a warning.
+const present = "present"
 
 // A report collects what callers and operators would notice. It is safe for concurrent use.
 type report struct {
-	hasCache bool // the host keeps the memory nearly full
+	ids atomic.Int64
 
 	mu      sync.Mutex
-	pending map[int]*pendingCall // by ID
-	failed  int
-	stalled int             // calls that started only after a forced garbage collection had ended
-	waits   []time.Duration // from sending a call to the start of its function
-	items   []time.Duration // from sending a stream to the arrival of its first item
-	totals  []time.Duration // from sending a call to its successful end
-	signals map[signal]bool
+	records map[int]*callRecord // by ID
+	counts  map[signal]int
+	notices map[signal]string
 }
 
-type pendingCall struct {
+// A callRecord is the course of one call. Its durations count from the time of sending, and are negative until they are known.
+type callRecord struct {
+	phase       phase
 	sent        time.Time
 	collections uint64 // the result of forcedCollections at that time
-	started     bool
+
+	start, firstItem, end time.Duration
+	executions            int
+	stalled               bool // it started only after a forced garbage collection had ended
+	failed                bool
 }
 
-// A signal is an error of a call, a warning in a log, or a problem in a node's status.
-type signal struct{ measure, subject string }
-
-func newReport(hasCache bool) *report {
-	return &report{hasCache: hasCache, pending: make(map[int]*pendingCall), signals: make(map[signal]bool)}
+func newReport() *report {
+	return &report{records: make(map[int]*callRecord), counts: make(map[signal]int), notices: make(map[signal]string)}
 }
 
 // forcedCollections counts the garbage collections that the program has asked for, and that have ended. Fake time stands
@@ -51,143 +66,157 @@ func forcedCollections() uint64 {
 	return sample[0].Value.Uint64()
 }
 
-func (r *report) sent(id int) {
-	call := &pendingCall{sent: time.Now(), collections: forcedCollections()}
+func (r *report) nextID() int { return int(r.ids.Add(1) - 1) }
+
+func (r *report) sent(id int, p phase) {
+	call := &callRecord{phase: p, sent: time.Now(), collections: forcedCollections(), start: -1, firstItem: -1, end: -1}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pending[id] = call
+	r.records[id] = call
 }
 
-// started records the start of a call's function. Only the first function of a call graph counts.
+// started records the start of a call's function. A retry, and each function of a call graph, is one more execution.
 func (r *report) started(id int) {
 	collections := forcedCollections()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	call := r.pending[id]
-	if call == nil || call.started {
+	call := r.records[id]
+	call.executions++
+	if call.start >= 0 || call.end >= 0 {
 		return
 	}
-	call.started = true
-	wait := time.Since(call.sent)
-	r.waits = append(r.waits, wait)
+	call.start = time.Since(call.sent)
 	// If fake time has passed, the call has waited for something else, and any collection has ended meanwhile.
-	if wait == 0 && collections > call.collections {
-		r.stalled++
-	}
+	call.stalled = call.start == 0 && collections > call.collections
 }
 
 func (r *report) firstItem(id int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.items = append(r.items, time.Since(r.pending[id].sent))
-}
-
-func (r *report) failedCalls() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.failed
+	call := r.records[id]
+	call.firstItem = time.Since(call.sent)
 }
 
 func (r *report) ended(id int, err error) {
-	if err != nil {
-		r.notice("error", errorName(err))
-	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	call := r.records[id]
+	call.end, call.failed = time.Since(call.sent), err != nil
 	if err != nil {
-		r.failed++
-	} else {
-		r.totals = append(r.totals, time.Since(r.pending[id].sent))
+		r.counts[signal{call.phase, "error", describeFailure(err)}]++
 	}
-	delete(r.pending, id)
 }
 
-// errorName gives only the code of mpreg's errors, because their wording may change.
-func errorName(err error) string {
-	if e, ok := errors.AsType[*mpreg.Error](err); ok {
-		return e.Code.String()
-	}
-	return err.Error()
-}
-
-func (r *report) notice(measure, subject string) {
+func (r *report) calls() (served, failed int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.signals[signal{measure, strings.Join(strings.Fields(subject), "_")}] = true
-}
-
-// watchInterval is how often the nodes are asked for their problems.
-const watchInterval = 15 * time.Second
-
-// watch records the problems of the nodes until ctx is done.
-func (r *report) watch(ctx context.Context, cluster *mpregtest.Cluster) {
-	ticker := time.NewTicker(watchInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		for _, node := range cluster.Nodes() {
-			for _, symptom := range node.Server().Status().Symptoms {
-				if !r.hasCache || !isAboutHeap(symptom) {
-					r.notice("problem", symptom.Kind+"/"+symptom.Subject)
-				}
-			}
+	for _, call := range r.records {
+		if call.failed {
+			failed++
 		}
 	}
+	return len(r.records) - failed, failed
 }
 
-// isAboutHeap reports whether a symptom only says that the process has little memory left. Beside a large cache that is
-// true, and whether a node notices depends on when the garbage was last collected.
-func isAboutHeap(s mpreg.Symptom) bool {
-	return s.Kind == "limit" && slices.Contains([]string{"heap", "memory", "process_memory"}, s.Subject)
-}
-
-// outcomes returns a line for each outcome. pair names the workload and the host.
-func (r *report) outcomes(pair string) string {
+// count adds n to an outcome that is a number.
+func (r *report) count(s signal, n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	numbers := map[string]int{
-		"failed-calls":    r.failed,
-		"stalled-calls":   r.stalled,
-		"start-median-ms": percentile(r.waits, 50),
-		"start-max-ms":    percentile(r.waits, 100),
-		"item-median-ms":  percentile(r.items, 50),
-		"item-max-ms":     percentile(r.items, 100),
-		"end-median-ms":   percentile(r.totals, 50),
-		"end-max-ms":      percentile(r.totals, 100),
-	}
-	var lines strings.Builder
-	for _, measure := range slices.Sorted(maps.Keys(numbers)) {
-		fmt.Fprintf(&lines, "%s measure=%s\t%d\n", pair, measure, numbers[measure])
-	}
-	for s := range r.signals {
-		fmt.Fprintf(&lines, "%s measure=%s subject=%s\tpresent\n", pair, s.measure, s.subject)
-	}
-	return lines.String()
+	r.counts[s] += n
 }
 
-// percentile returns a percentile of durations in milliseconds, or 0 if there are none.
-func percentile(durations []time.Duration, percent int) int {
-	if len(durations) == 0 {
-		return 0
+// notice sets an outcome that is text.
+func (r *report) notice(s signal, outcome string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.notices[s] = outcome
+}
+
+// outcomes returns a line for each outcome, sorted. scenario has the dimensions that all of them share.
+func (r *report) outcomes(scenario string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var lines []string
+	add := func(s signal, outcome any) { lines = append(lines, fmt.Sprintf("%s %s\t%v\n", scenario, s, outcome)) }
+	phases := make(map[phase][]*callRecord)
+	for _, call := range r.records {
+		phases[call.phase] = append(phases[call.phase], call)
 	}
-	sorted := slices.Sorted(slices.Values(durations))
-	return int(sorted[(len(sorted)-1)*percent/100].Milliseconds())
+	for p, calls := range phases {
+		for measure, n := range summarize(calls) {
+			add(signal{phase: p, measure: measure}, n)
+		}
+	}
+	for s, n := range r.counts {
+		add(s, n)
+	}
+	for s, text := range r.notices {
+		add(s, text)
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "")
+}
+
+func (s signal) String() string {
+	text := "measure=" + s.measure
+	if s.phase != noPhase {
+		text = "phase=" + string(s.phase) + " " + text
+	}
+	if s.subject != "" {
+		text += " subject=" + strings.Join(strings.Fields(s.subject), "_")
+	}
+	return text
+}
+
+// summarize returns the figures of some calls, by measure.
+func summarize(calls []*callRecord) map[string]int {
+	figures := map[string]int{"failed-calls": 0, "stalled-calls": 0}
+	times := map[string][]time.Duration{"start": nil, "item": nil, "end": nil, "failure": nil}
+	for _, call := range calls {
+		figures["executions"] += call.executions
+		if call.stalled {
+			figures["stalled-calls"]++
+		}
+		if call.start >= 0 {
+			times["start"] = append(times["start"], call.start)
+		}
+		if call.firstItem >= 0 {
+			times["item"] = append(times["item"], call.firstItem)
+		}
+		if call.failed {
+			figures["failed-calls"]++
+			times["failure"] = append(times["failure"], call.end)
+		} else {
+			times["end"] = append(times["end"], call.end)
+		}
+	}
+	for event, durations := range times {
+		if len(durations) == 0 {
+			continue
+		}
+		var sum time.Duration
+		for _, d := range durations {
+			sum += d
+		}
+		figures[event+"-mean-ms"] = int(sum.Milliseconds()) / len(durations)
+		figures[event+"-max-ms"] = int(slices.Max(durations).Milliseconds())
+	}
+	return figures
 }
 
 // A warningRecorder is a log handler that adds the messages of warnings and errors to a report.
-type warningRecorder struct{ report *report }
+type warningRecorder struct {
+	report *report
+	silent *atomic.Bool
+}
 
 func (w warningRecorder) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn
+	return level >= slog.LevelWarn && !w.silent.Load()
 }
 func (w warningRecorder) WithAttrs([]slog.Attr) slog.Handler { return w }
 func (w warningRecorder) WithGroup(string) slog.Handler      { return w }
 
 func (w warningRecorder) Handle(_ context.Context, record slog.Record) error {
-	w.report.notice("warning", record.Message)
+	w.report.count(signal{measure: "warning", subject: record.Message}, 1)
 	return nil
 }

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/mpreg/mpreg"
+)
+
+// describeFailure returns all of an error that a program may act on. It omits the wording, which may change.
+func describeFailure(err error) string {
+	if e, ok := errors.AsType[*mpreg.Error](err); ok {
+		return describe(e.Code.String(), e.Executed.String(), mpreg.HTTPStatus(err), e.Details)
+	}
+	if _, ok := errors.AsType[*url.Error](err); !ok {
+		return err.Error()
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "http-timeout"
+	}
+	return "http-connection"
+}
+
+// describe returns a text such as "resource_exhausted/no/429/in_flight=100".
+func describe(code, executed string, status int, details map[string]any) string {
+	text := fmt.Sprintf("%s/%s/%d", code, executed, status)
+	switch limit := details["limit"]; {
+	case details["reason"] == "memory": // its limit and maximum depend on the garbage
+		text += "/memory"
+	case limit != nil:
+		text += fmt.Sprintf("/%v=%v", limit, details["max"])
+	}
+	return text
+}
+
+// readHTTPFailure returns an error whose text describes a response in the same way.
+func readHTTPFailure(response *http.Response) error {
+	var body struct {
+		Error struct {
+			Name    string
+			Details map[string]any
+		}
+	}
+	if err := json.NewDecoder(response.Body).Decode(&body); err != nil {
+		return fmt.Errorf("http-%d", response.StatusCode)
+	}
+	text := describe(body.Error.Name, fmt.Sprint(body.Error.Details["executed"]), response.StatusCode, body.Error.Details)
+	if delay := response.Header.Get("Retry-After"); delay != "" {
+		text += "/retry-after=" + delay
+	}
+	return errors.New(text)
+}
