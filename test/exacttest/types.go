@@ -16,7 +16,9 @@ type service[A, B, R any] interface {
 	Do(ctx context.Context, seed uint64, a A, b *B, c any) (R, []A, error)
 }
 
-// These aliases spare the random types their imports.
+// The generated types use these aliases, and so need no imports.
+//
+//nolint:revive // each stands for the type that it names
 type (
 	Time       = time.Time
 	Duration   = time.Duration
