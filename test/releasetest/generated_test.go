@@ -80,6 +80,30 @@ func tourShop(t *testing.T, caller, provider string) string {
 	return printed
 }
 
+const testHelpers = "internal/testkit"
+
+// asUserCode adapts a file to a [userModule]. One test of eighthRelease recognizes a panic by an internal type, which a
+// user cannot name, so it takes any error but the other one that it causes.
+var asUserCode = strings.NewReplacer(
+	"github.com/mpreg/mpreg/"+testHelpers, "program/"+testHelpers,
+	`"github.com/mpreg/mpreg/internal/gofunc"`, "",
+	"_, ok := errors.AsType[*gofunc.Panic](err); ok", "err != nil && !errors.Is(err, errUnregistered)",
+)
+
+// TestGeneratedPackagesUsePublicAPI finds an import that would break [TestGeneratedCode] once it is released, and can
+// no longer be changed.
+func TestGeneratedPackagesUsePublicAPI(t *testing.T) {
+	today := &version{name: "new", tree: root}
+	for _, pkg := range generatedPackages {
+		for _, file := range today.glob(t, pkg+"/*.go") {
+			text := asUserCode.Replace(readFile(t, file))
+			if strings.Contains(text, `"github.com/mpreg/mpreg/internal/`) || strings.Contains(text, "gofunc.") {
+				t.Errorf("%s uses an internal package other than %s", file, testHelpers)
+			}
+		}
+	}
+}
+
 // A userModule is a module outside mpreg, so it can use only the public API.
 type userModule struct {
 	t   *testing.T
@@ -90,14 +114,12 @@ type userModule struct {
 // It also has the release's test helpers, so that today's are free to change.
 func newUserModule(t *testing.T, release, library *version) userModule {
 	t.Helper()
-	const helpers = "internal/testkit"
-	relocate := strings.NewReplacer("github.com/mpreg/mpreg/"+helpers, "program/"+helpers)
 	source := t.TempDir()
-	for _, pkg := range append([]string{helpers, helpers + "/nodetest"}, generatedPackages...) {
+	for _, pkg := range append([]string{testHelpers, testHelpers + "/nodetest"}, generatedPackages...) {
 		dir := filepath.Join(source, pkg)
 		testkit.Must(t, os.MkdirAll(dir, 0o700))
 		for _, file := range release.glob(t, pkg+"/*.go") {
-			text := relocate.Replace(readFile(t, file))
+			text := asUserCode.Replace(readFile(t, file))
 			testkit.Must(t, os.WriteFile(filepath.Join(dir, filepath.Base(file)), []byte(text), 0o600))
 		}
 	}
@@ -116,7 +138,8 @@ func (m userModule) generatedFiles() map[string]string {
 			m.t.Fatalf("no generated files in %s: %v", pkg, err)
 		}
 		for _, path := range paths {
-			files[path] = readFile(m.t, path)
+			// A mirror names the package of its original, which the copy has moved.
+			files[path] = strings.ReplaceAll(readFile(m.t, path), `mirrors:"program/`, `mirrors:"github.com/mpreg/mpreg/`)
 		}
 	}
 	return files
