@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/tools/go/packages"
@@ -60,6 +61,13 @@ func TestExistingDestinationKeepsItsNames(t *testing.T) {
 	})
 	execute(t, 0, "-dir api Billing")
 	wantParts(t, readFile(t, "api/billing"+outputSuffix), "package remote", "const BillingChargeDef ")
+}
+
+func TestInterfaceOfPackageMain(t *testing.T) {
+	testkit.Slow(t)
+	enterModule(t, map[string]string{"main.go": strings.Replace(billingSource, "package shop", "package main", 1)})
+	execute(t, 0, "Billing")
+	wantParts(t, readFile(t, "billing"+outputSuffix), "package main", `= "Billing.Charge"`)
 }
 
 func TestRequiredTags(t *testing.T) {

@@ -61,6 +61,7 @@ var outlines = map[string]string{
 			Private struct{ Part part }
 			part struct{ N int }
 			User struct{ N int }
+			Partial struct{ N, n int }
 		)
 		` + methodPair("JSON", "Open", "Hiding", "HidingEmbedded", "HidingUnsent", "Tree", "Box[T]"),
 }

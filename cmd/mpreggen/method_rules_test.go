@@ -131,6 +131,7 @@ func TestSubjectsOfWarnings(t *testing.T) {
 		{taking("T", "type T struct{ Person; ID int }", person), "T.ID"},
 		{taking("T", "type T struct{ Person 'json:\"p\"'; ID int }", person), ""},
 		{taking("lib.InnerKey"), ""},
+		{taking("lib.Partial"), "lib.Partial.n"},
 		{taking("*int"), ""},
 		{taking("A", "type A = T; type T struct{ N, n int }"), "T.n"},
 		{taking("T", "type T struct{ N int; Done func() 'json:\"-\"' }"), ""},
