@@ -34,6 +34,11 @@ func describe(code, executed string, status int, details map[string]any) string 
 	case limit != nil:
 		text += fmt.Sprintf("/%v=%v", limit, details["max"])
 	}
+	for _, key := range []string{"attempts", "draining", "partial", "retry_budget"} {
+		if value, ok := details[key]; ok {
+			text += fmt.Sprintf("/%s=%v", key, value)
+		}
+	}
 	return text
 }
 

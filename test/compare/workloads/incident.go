@@ -140,6 +140,23 @@ func pauseDatabase(d time.Duration) step {
 	}
 }
 
+// poisonCall makes the next call crash each provider that runs it. After d, they start again.
+func poisonCall(d time.Duration) step {
+	return func(w *world) {
+		id := w.report.peekID()
+		each(w.providers, func(n *node) {
+			crash := fault(func(_ context.Context, t task) error {
+				if t.ID == id {
+					n.kill()
+				}
+				return nil
+			})
+			n.service.fault.Store(&crash)
+		})
+		steps(lasts(d), clearFault(allProviders), start(allProviders))(w)
+	}
+}
+
 const (
 	ownCode        mpreg.Code = 2001
 	registeredCode mpreg.Code = 2002

@@ -25,21 +25,24 @@ var (
 // kinds of fault have a short and a long form.
 var incidents = map[string]incident{
 	// Providers
-	"one-provider-restarts-70s": {strike: steps(kill(oneProvider), lasts(70*sec), start(oneProvider))},
-	"one-provider-crashes-4x":   {strike: repeat(4, 5*sec, steps(kill(oneProvider), lasts(sec), start(oneProvider)))},
-	"all-providers-restart-2s":  {strike: steps(kill(allProviders), lasts(2*sec), start(allProviders))},
-	"all-providers-restart-20s": {strike: steps(kill(allProviders), lasts(20*sec), start(allProviders))},
-	"all-providers-drain":       {strike: steps(drain(allProviders), lasts(2*sec), start(allProviders))},
-	"rollout":                   {strike: rollOut},
-	"one-provider-freezes-5s":   {strike: freeze(oneProvider, 5*sec)},
-	"all-providers-freeze-40s":  {strike: freeze(allProviders, 40*sec)},
-	"one-never-answers":         {prepare: setFault(oneProvider, neverAnswer), strike: steps(lasts(2*time.Minute), clearFault(oneProvider))},
-	"one-stops-answering-20s":   {strike: faultFor(20*sec, oneProvider, neverAnswer)},
-	"one-is-slow-40s":           {strike: faultFor(40*sec, oneProvider, slowDown)},
+	"one-provider-restarts-70s":  {strike: steps(kill(oneProvider), lasts(70*sec), start(oneProvider))},
+	"one-provider-crashes-4x":    {strike: repeat(4, 5*sec, steps(kill(oneProvider), lasts(sec), start(oneProvider)))},
+	"all-providers-restart-2s":   {strike: steps(kill(allProviders), lasts(2*sec), start(allProviders))},
+	"all-providers-restart-20s":  {strike: steps(kill(allProviders), lasts(20*sec), start(allProviders))},
+	"all-providers-drain":        {strike: steps(drain(allProviders), lasts(2*sec), start(allProviders))},
+	"one-call-crashes-its-nodes": {only: []string{"many-replicas", "idempotent-calls"}, strike: poisonCall(10 * sec)},
+	"cold-start":                 {only: []string{"service-calls", "patient-calls"}, strike: steps(kill(allNodes), start(theGateway), start(allProviders), start(theSpare))},
+	"rollout":                    {strike: rollOut},
+	"one-provider-freezes-5s":    {strike: freeze(oneProvider, 5*sec)},
+	"all-providers-freeze-40s":   {strike: freeze(allProviders, 40*sec)},
+	"one-never-answers":          {prepare: setFault(oneProvider, neverAnswer), strike: steps(lasts(2*time.Minute), clearFault(oneProvider))},
+	"one-stops-answering-20s":    {strike: faultFor(20*sec, oneProvider, neverAnswer)},
+	"one-is-slow-40s":            {strike: faultFor(40*sec, oneProvider, slowDown)},
 
 	// The callers' node
 	"gateway-restarts-2s":  {strike: steps(kill(theGateway), lasts(2*sec), start(theGateway))},
 	"gateway-restarts-20s": {strike: steps(kill(theGateway), lasts(20*sec), start(theGateway))},
+	"gateway-crashes-4x":   {only: []string{"jobs", "idempotent-calls"}, strike: repeat(4, 5*sec, steps(kill(theGateway), start(theGateway)))},
 	"gateway-freezes-7s":   {strike: freeze(theGateway, 7*sec)},
 	"gateway-freezes-40s":  {strike: freeze(theGateway, 40*sec)},
 
@@ -72,6 +75,6 @@ var incidents = map[string]incident{
 	"nodes-lose-token-provider-8s":    {prepare: requireTokens, strike: loseTokenProvider(forNodes, 8*sec)},
 	"clients-lose-token-provider-25s": {prepare: requireTokens, strike: loseTokenProvider(forClients, 25*sec)},
 	"database-down-5s":                {strike: faultFor(5*sec, allProviders, loseDatabase)},
-	"one-loses-database-40s":          {strike: faultFor(40*sec, oneProvider, loseDatabase)},
+	"one-loses-database-100s":         {strike: faultFor(100*sec, oneProvider, loseDatabase)},
 	"database-pauses-8s":              {strike: pauseDatabase(8 * sec)},
 }

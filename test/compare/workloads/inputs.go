@@ -49,7 +49,7 @@ var workloads = map[string]workload{
 	},
 	"keyed-calls": {
 		send: keyedCall, calls: 100, clients: 2, every: 10 * ms, pace: 500 * ms, timeout: 10 * sec,
-		replicas: twoReplicas, options: []mpreg.CallOption{mpreg.WaitForRoute()}, function: []mpreg.FuncOption{mpreg.Sharded()},
+		replicas: twoReplicas, function: []mpreg.FuncOption{mpreg.Sharded()},
 	},
 	"jobs": {
 		send: call, calls: 20, clients: 2, every: 100 * ms, pace: 2 * sec, timeout: 2 * time.Minute,
@@ -70,6 +70,18 @@ var workloads = map[string]workload{
 	"idempotent-fan-outs": {
 		send: fanOut, calls: 10, clients: 1, every: 100 * ms, pace: 2 * sec,
 		task: task{Delay: sec, Size: 100, Items: 5}, replicas: make([]time.Duration, 5), function: idempotentFunction,
+	},
+	"patient-calls": {
+		send: call, calls: 20, clients: 2, every: 10 * ms, pace: sec, timeout: 15 * sec, options: []mpreg.CallOption{mpreg.WaitForRoute()},
+		only: []string{"all-providers-restart-2s", "all-providers-restart-20s", "gateway-restarts-20s", "cold-start", "rollout"},
+	},
+	"many-clients": { // their mean shows a change of a random backoff, which one client's does not
+		send: call, clients: 100, pace: 50 * ms,
+		only: []string{"gateway-restarts-2s", "gateway-restarts-20s"},
+	},
+	"many-replicas": {
+		send: call, clients: 2, pace: sec, replicas: make([]time.Duration, 6), function: idempotentFunction,
+		only: []string{"one-call-crashes-its-nodes", "one-loses-database-100s"},
 	},
 	"large-cluster": {
 		send: call, clients: 4, pace: 400 * ms, entry: withFailover, replicas: make([]time.Duration, 18),

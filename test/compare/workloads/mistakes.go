@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -41,6 +42,8 @@ var mistakes = map[string]mistake{
 	"http-malformed":         post("/call/work", "[{"),
 	"http-too-deep":          post("/call/echo", strings.Repeat("[", 20_000)+strings.Repeat("]", 20_000)),
 	"http-timeout":           post("/call/work?timeout=1s", `[{"Delay": 2000000000}]`),
+	"http-short-pause":       pauseBody(8 * time.Second),
+	"http-long-pause":        pauseBody(12 * time.Second),
 	"http-too-many-commands": post("/run", `{"cmds": [`+strings.Repeat(`{"name": "a", "fun": "echo"},`, 10_000)+`{}]}`),
 }
 
@@ -81,4 +84,20 @@ func post(path, body string) mistake {
 		_, err := c.post(ctx, path, strings.NewReader(body))
 		return err
 	}
+}
+
+// pauseBody makes a call whose body pauses in the middle.
+func pauseBody(d time.Duration) mistake {
+	return func(ctx context.Context, c caller, _ task) error {
+		_, err := c.post(ctx, "/call/echo", io.MultiReader(strings.NewReader(`["`), pause(d), strings.NewReader(`"]`)))
+		return err
+	}
+}
+
+// A pause is a reader that takes time, and has no data.
+type pause time.Duration
+
+func (p pause) Read([]byte) (int, error) {
+	sleep(time.Duration(p))
+	return 0, io.EOF
 }

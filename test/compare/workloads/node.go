@@ -79,10 +79,12 @@ func (n *node) start() {
 	n.process.Store(p)
 }
 
-// restart starts the node, and waits for its readiness probe, as an orchestrator does.
+// restart starts the node unless it is running, and waits for its readiness probe, as an orchestrator does.
 func (n *node) restart() {
 	const probeInterval, probeTimeout = 50 * time.Millisecond, time.Minute
-	n.start()
+	if n.running() == nil {
+		n.start()
+	}
 	began := time.Now()
 	for !n.isReady() && time.Since(began) < probeTimeout {
 		sleep(probeInterval)
@@ -100,9 +102,12 @@ func noRoute(context.Context, string, string) (net.Conn, error) {
 	return nil, errors.New("no route to host")
 }
 
-// kill ends the node as a crash does. Its server goes on to shut down, but nobody can see that.
+// kill ends the node as a crash does, if it is running. Its server goes on to shut down, but nobody can see that.
 func (n *node) kill() {
 	p := n.process.Swap(nil)
+	if p == nil {
+		return
+	}
 	p.silent.Store(true)
 	p.metrics.recordCounters(n.world.t, n.world.report)
 	p.host.Crash()

@@ -68,6 +68,9 @@ func forcedCollections() uint64 {
 
 func (r *report) nextID() int { return int(r.ids.Add(1) - 1) }
 
+// peekID returns the ID that the next call will get.
+func (r *report) peekID() int { return int(r.ids.Load()) }
+
 func (r *report) sent(id int, p phase) {
 	call := &callRecord{phase: p, sent: time.Now(), collections: forcedCollections(), start: -1, firstItem: -1, end: -1}
 	r.mu.Lock()

@@ -46,6 +46,7 @@ func (s scenario) run(t *testing.T) *report {
 		}
 		traffic.wait()
 		sleep(healthyAftermath)
+		w.report.count(signal{measure: "wire-bytes"}, int(w.network.Bytes()))
 	} else {
 		s.runIncident(w, traffic)
 	}

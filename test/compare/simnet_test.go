@@ -1,4 +1,4 @@
-package simnet_test
+package compare_test
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 
 const ms = time.Millisecond
 
-var a, b = []string{"a"}, []string{"b"}
+var hostA, hostB = []string{"a"}, []string{"b"}
 
 // A pair is a network of the hosts a and b. The times in these tests are fake, and therefore exact.
 type pair struct {
@@ -73,7 +73,7 @@ func readError(c net.Conn) error {
 	return err
 }
 
-func TestLatencyAndRate(t *testing.T) {
+func TestNetworkLatencyAndRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(simnet.Path{Latency: 10 * ms})
 		start := time.Now()
@@ -81,7 +81,7 @@ func TestLatencyAndRate(t *testing.T) {
 		wantTime(t, "a dial", time.Since(start), 20*ms)
 		wantTime(t, "a write", transfer(t, atA, atB, 100), 10*ms)
 
-		p.Change(a, b, func(p *simnet.Path) { p.Rate = 100_000 })
+		p.Change(hostA, hostB, func(p *simnet.Path) { p.Rate = 100_000 })
 		wantTime(t, "a megabyte", transfer(t, atA, atB, 1_000_000), 10*time.Second+10*ms)
 		wantTime(t, "the other direction", transfer(t, atB, atA, 100_000), 10*ms)
 
@@ -95,7 +95,7 @@ func TestLatencyAndRate(t *testing.T) {
 	})
 }
 
-func TestJitterKeepsTheOrder(t *testing.T) {
+func TestNetworkWithJitterKeepsTheOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atA, atB := newPair(simnet.Path{Jitter: time.Second}).connect(t)
 		if took := transfer(t, atA, atB, 1<<20); took == 0 {
@@ -104,7 +104,7 @@ func TestJitterKeepsTheOrder(t *testing.T) {
 	})
 }
 
-func TestOutage(t *testing.T) {
+func TestNetworkOutage(t *testing.T) {
 	for _, test := range []struct {
 		name       string
 		set        func(p *simnet.Path, on bool)
@@ -118,8 +118,8 @@ func TestOutage(t *testing.T) {
 			p := newPair(simnet.Path{})
 			atA, atB := p.connect(t)
 			for range 2 { // the second outage must begin without the backoff of the first
-				p.Change(a, b, func(p *simnet.Path) { test.set(p, true) })
-				time.AfterFunc(3500*ms, func() { p.Change(a, b, func(p *simnet.Path) { test.set(p, false) }) })
+				p.Change(hostA, hostB, func(p *simnet.Path) { test.set(p, true) })
+				time.AfterFunc(3500*ms, func() { p.Change(hostA, hostB, func(p *simnet.Path) { test.set(p, false) }) })
 				open := make(chan time.Duration)
 				go func() { open <- transfer(t, atA, atB, 100) }()
 				start := time.Now()
@@ -131,7 +131,7 @@ func TestOutage(t *testing.T) {
 	}
 }
 
-func TestDialEndsWithItsContext(t *testing.T) {
+func TestNetworkDialEndsWithItsContext(t *testing.T) {
 	for _, path := range []simnet.Path{{Down: true}, {Held: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -142,11 +142,11 @@ func TestDialEndsWithItsContext(t *testing.T) {
 	}
 }
 
-func TestStuckConnectionBlocksUntilItsDeadline(t *testing.T) {
+func TestNetworkStuckConnectionBlocksUntilItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(simnet.Path{})
 		atA, atB := p.connect(t)
-		p.Stick(b, a)
+		p.Stick(hostB, hostA)
 		atA.SetDeadline(time.Now().Add(time.Minute))
 		n, err := atA.Write(make([]byte, 1<<20))
 		wantError(t, "a write", err, os.ErrDeadlineExceeded)
@@ -161,7 +161,7 @@ func TestStuckConnectionBlocksUntilItsDeadline(t *testing.T) {
 	})
 }
 
-func TestClose(t *testing.T) {
+func TestNetworkClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		atA, atB := newPair(simnet.Path{Latency: ms}).connect(t)
 		atA.Write([]byte("last"))
@@ -175,11 +175,11 @@ func TestClose(t *testing.T) {
 	})
 }
 
-func TestCrashAndReset(t *testing.T) {
+func TestNetworkCrashAndReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(simnet.Path{})
 		atA, _ := p.connect(t)
-		p.Reset(a, b)
+		p.Reset(hostA, hostB)
 		wantError(t, "a read after a reset", readError(atA), syscall.ECONNRESET)
 
 		atA, _ = p.connect(t)
