@@ -50,9 +50,10 @@ func (c *campaign) listTests(ctx context.Context, b *binary) (tests []*test, _ e
 
 // An invocation says how to run a binary once.
 type invocation struct {
-	flag    string // selects the tests
-	fault   int    // the one that is on, or 0
-	timeout time.Duration
+	flag      string // selects the tests
+	fault     int    // the one that is on, or 0
+	timeout   time.Duration
+	unlimited bool // the memory limit does not apply
 }
 
 // A result describes a run. Only a run without a fault has output and reached.
@@ -76,7 +77,11 @@ func (c *campaign) execute(ctx context.Context, b *binary, in invocation) (r res
 
 	limited, cancel := context.WithTimeout(ctx, in.timeout)
 	defer cancel()
-	cmd := command(limited, c.memoryMiB, b.path, in.flag, "-test.failfast", "-test.paniconexit0", fmt.Sprint("-test.short=", c.short))
+	memoryMiB := c.memoryMiB
+	if in.unlimited {
+		memoryMiB = 0
+	}
+	cmd := command(limited, memoryMiB, b.path, in.flag, "-test.failfast", "-test.paniconexit0", fmt.Sprint("-test.short=", c.short))
 	cmd.Dir = b.pkg.Dir
 	cmd.Env = append(cmd.Environ(), "TMPDIR="+dir, "TMP="+dir,
 		c.goflags, // the programs that a test builds have the faults too

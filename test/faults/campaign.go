@@ -99,5 +99,16 @@ func (c *campaign) passingTests(ctx context.Context, tr *trial, faults []*fault)
 }
 
 func (c *campaign) runTest(ctx context.Context, t *test, fault int, timeout time.Duration) (result, error) {
-	return c.execute(ctx, t.binary, invocation{flag: "-test.run=^" + regexp.QuoteMeta(t.name) + "$", fault: fault, timeout: timeout})
+	in := invocation{flag: "-test.run=^" + regexp.QuoteMeta(t.name) + "$", fault: fault, timeout: timeout, unlimited: t.unlimited}
+	r, err := c.execute(ctx, t.binary, in)
+	if t.hasRun {
+		return r, err
+	}
+	// A test's first run has no fault, and no other runs beside it. Nodes adapt to a memory limit, which fails some tests.
+	t.hasRun = true
+	if err == nil && r.failure != nil && !errors.Is(r.failure, errTimeout) && c.memoryMiB > 0 {
+		t.unlimited, in.unlimited = true, true
+		return c.execute(ctx, t.binary, in)
+	}
+	return r, err
 }

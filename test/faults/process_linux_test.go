@@ -34,3 +34,17 @@ func TestOrphansAreKilled(t *testing.T) {
 		t.Errorf("the orphan printed %q, %v; want nothing", out, err)
 	}
 }
+
+func TestTestThatFailsUnderTheLimitRunsWithout(t *testing.T) {
+	testkit.Slow(t)
+	enterTinyModule(t)
+	writeFile(t, "count_test.go", `package tiny
+import ("syscall"; "testing")
+func TestCount(t *testing.T) {
+	var limit syscall.Rlimit
+	syscall.Getrlimit(syscall.RLIMIT_DATA, &limit)
+	if Count(); calls != 1 || limit.Cur == 2048<<20 { t.Fail() }
+}`)
+	out, _ := runCommand(t, 0, "-v -tests . -run TestCount .")
+	wantPart(t, out, "caught by TestCount of example.com/tiny: statement calls++")
+}

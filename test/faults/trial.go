@@ -23,6 +23,9 @@ type test struct {
 	passes   bool
 	duration time.Duration
 	reaches  map[int]bool
+
+	hasRun    bool
+	unlimited bool // it has failed under the memory limit, without a fault
 }
 
 // A runner runs a test with one fault, or with none if that is 0.
