@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -49,6 +50,9 @@ var comparisons = []struct {
 // must be listed, and each entry of the lists must still occur.
 func TestCompare(t *testing.T) {
 	lists := readLists(t)
+	if _, err := regexp.Compile(*onlyMatching); err != nil {
+		t.Fatalf("-compare.only: %v", err)
+	}
 	eachReleaseSince(t, sixthRelease, func(t *testing.T, old, today *version) {
 		for _, c := range comparisons {
 			if !old.includes(t, c.since) {

@@ -73,9 +73,10 @@ func compareCosts(t *testing.T, c comparison) []compare.Difference {
 
 // compareScenarios compares the scenarios in one of the lists of test/compare/workloads.
 func (p *programComparison) compareScenarios(list string) []compare.Difference {
-	wanted, err := regexp.Compile(*onlyMatching)
+	listing, err := runCommand(p.t, p.today, list)
 	testkit.Must(p.t, err)
-	scenarios := strings.Split(strings.TrimSpace(run(p.t, p.today, list)), "\n")
+	wanted := regexp.MustCompile(*onlyMatching) // TestCompare has checked it
+	scenarios := strings.Split(strings.TrimSpace(listing), "\n")
 	scenarios = slices.DeleteFunc(scenarios, func(s string) bool { return !wanted.MatchString(s) })
 	if len(scenarios) == 0 {
 		p.t.Fatalf("no scenario of this part matches %q", *onlyMatching)

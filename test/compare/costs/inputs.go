@@ -16,25 +16,28 @@ const (
 	smallValue = "int"
 )
 
-// options has the call options that the manual recommends. A name has no spaces.
-var options = map[string][]mpreg.CallOption{
-	noOption:             nil,
-	"all-locs":           {mpreg.At(providerLoc), mpreg.AllLocs()},
-	"at":                 {mpreg.At(providerLoc)},
-	"cluster-id":         {mpreg.WithClusterID(mpreg.DefaultClusterID)},
-	"header":             {mpreg.Header("tenant", "acme")},
-	"hedge":              {mpreg.Hedge(time.Second)},
-	"idempotent":         {mpreg.Idempotent()},
-	"idempotent-timeout": {mpreg.Idempotent(), mpreg.Timeout(time.Minute)},
-	"intercept":          {mpreg.Intercept(passOn)},
-	"key":                {mpreg.Key("user-17")},
-	"on-event":           {mpreg.OnEvent(func(mpreg.Event) {})},
-	"on-node":            {mpreg.OnNode(providerName)},
-	"prefer":             {mpreg.Prefer(providerLoc)},
-	"reuse-items":        {mpreg.ReuseItems()},
-	"timeout":            {mpreg.Timeout(time.Minute)},
-	"wait-for-route":     {mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)},
+// options has the call options that the manual recommends. They are functions, because creating an option has a cost
+// too. A name has no spaces.
+var options = map[string]func() optionList{
+	noOption:             func() optionList { return nil },
+	"all-locs":           func() optionList { return optionList{mpreg.At(providerLoc), mpreg.AllLocs()} },
+	"at":                 func() optionList { return optionList{mpreg.At(providerLoc)} },
+	"cluster-id":         func() optionList { return optionList{mpreg.WithClusterID(mpreg.DefaultClusterID)} },
+	"header":             func() optionList { return optionList{mpreg.Header("tenant", "acme")} },
+	"hedge":              func() optionList { return optionList{mpreg.Hedge(time.Second)} },
+	"idempotent":         func() optionList { return optionList{mpreg.Idempotent()} },
+	"idempotent-timeout": func() optionList { return optionList{mpreg.Idempotent(), mpreg.Timeout(time.Minute)} },
+	"intercept":          func() optionList { return optionList{mpreg.Intercept(passOn)} },
+	"key":                func() optionList { return optionList{mpreg.Key("user-17")} },
+	"on-event":           func() optionList { return optionList{mpreg.OnEvent(func(mpreg.Event) {})} },
+	"on-node":            func() optionList { return optionList{mpreg.OnNode(providerName)} },
+	"prefer":             func() optionList { return optionList{mpreg.Prefer(providerLoc)} },
+	"reuse-items":        func() optionList { return optionList{mpreg.ReuseItems()} },
+	"timeout":            func() optionList { return optionList{mpreg.Timeout(time.Minute)} },
+	"wait-for-route":     func() optionList { return optionList{mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)} },
 }
+
+type optionList = []mpreg.CallOption
 
 func passOn(next mpreg.Invoker) mpreg.Invoker {
 	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) { return next(ctx, inv) }

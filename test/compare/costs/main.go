@@ -34,7 +34,7 @@ func measureAll(t *testing.T) string {
 				client := c.clients[path].With(mpreg.UseCodec(codecs[codec]))
 				for route, option := range trials(value) {
 					input := fmt.Sprintf("value=%s route=%s option=%s codec=%s path=%s", value, route, option, codec, path)
-					cost, err := c.measure(t.Context(), routes[route](client.With(options[option]...), values[value]))
+					cost, err := c.measure(t.Context(), prepare(client, route, option, values[value]))
 					if err != nil {
 						t.Errorf("%s: %v", input, err)
 					}
@@ -51,7 +51,7 @@ func measureAll(t *testing.T) string {
 // trials yields each route without an option, and for the small value also the usual routes with each option.
 func trials(value string) iter.Seq2[string, string] {
 	return func(yield func(route, option string) bool) {
-		for _, route := range names(routes) {
+		for _, route := range append(names(routes), withRoute) {
 			for _, option := range names(options) {
 				isTried := option == noOption || value == smallValue && slices.Contains(usualRoutes, route)
 				if isTried && !yield(route, option) {

@@ -13,8 +13,22 @@ type call = func(context.Context) error
 // A route prepares a call that carries a value in one way.
 type route func(*mpreg.Client, value) call
 
+// withRoute is the route "argument" for a caller that creates its option, and calls Client.With, for each call.
+const withRoute = "with"
+
+// prepare returns the call that takes a route with an option.
+func prepare(c *mpreg.Client, route, option string, v value) call {
+	if route != withRoute {
+		return routes[route](c.With(options[option]()...), v)
+	}
+	return func(ctx context.Context) error {
+		_, err := c.With(options[option]()...).Call(ctx, take, v.data)
+		return err
+	}
+}
+
 // usualRoutes are tried with each option.
-var usualRoutes = []string{"argument", "typed", "typed-item", "reference"}
+var usualRoutes = []string{"argument", withRoute, "typed", "typed-item", "reference"}
 
 // routes has each kind of call, and each kind of input of a call graph. A name has no spaces.
 var routes = map[string]route{

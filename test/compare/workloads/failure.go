@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 
 	"github.com/mpreg/mpreg"
 )
@@ -27,19 +29,19 @@ func describeFailure(err error) string {
 
 // describe returns a text such as "resource_exhausted/no/429/in_flight=100".
 func describe(code, executed string, status int, details map[string]any) string {
-	text := fmt.Sprintf("%s/%s/%d", code, executed, status)
+	parts := []string{code, executed, strconv.Itoa(status)}
 	switch limit := details["limit"]; {
 	case details["reason"] == "memory": // its limit and maximum depend on the garbage
-		text += "/memory"
+		parts = append(parts, "memory")
 	case limit != nil:
-		text += fmt.Sprintf("/%v=%v", limit, details["max"])
+		parts = append(parts, fmt.Sprintf("%v=%v", limit, details["max"]))
 	}
 	for _, key := range []string{"attempts", "draining", "partial", "retry_budget"} {
 		if value, ok := details[key]; ok {
-			text += fmt.Sprintf("/%s=%v", key, value)
+			parts = append(parts, fmt.Sprintf("%s=%v", key, value))
 		}
 	}
-	return text
+	return strings.Join(parts, "/")
 }
 
 // readHTTPFailure returns an error whose text describes a response in the same way.
