@@ -49,7 +49,8 @@ func (tr *trial) measure(ctx context.Context, tests []*test) ([]*test, error) {
 			return err
 		}
 		if r.failure != nil {
-			tr.notef("ignoring %v, which fails without a fault: %v\n%.1000s", t, r.failure, r.output)
+			const shown = 1000 // bytes from the end, because a test's logs precede its failure
+			tr.notef("ignoring %v, which fails without a fault: %v\n%s", t, r.failure, r.output[max(0, len(r.output)-shown):])
 		}
 		t.passes, t.duration, t.reaches = r.failure == nil, r.duration, make(map[int]bool)
 		for number := range strings.FieldsSeq(r.reached) {
