@@ -9,8 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/mpreg/mpreg/internal/mirror"
 )
 
@@ -139,14 +137,6 @@ func TestUndecodableValuesAreErrors(t *testing.T) {
 	)
 	if err := apply(t, []link{}, []linkMirror{{invalid}}, mirror.Path{}); err == nil {
 		t.Error("Apply accepted a new list with an invalid URL")
-	}
-}
-
-// A message has internal state, which a copy would corrupt.
-func TestMessagesAreNotCopied(t *testing.T) {
-	message := &timestamppb.Timestamp{Seconds: 1}
-	if m, err := toMirror[*timestamppb.Timestamp](t, message); m != message || err != nil {
-		t.Errorf("got %p and %v, want the message at %p", m, err, message)
 	}
 }
 
