@@ -10,7 +10,11 @@ import (
 // deferred seeds are dialed as soon as the view fails to account for them, or a call may need them.
 
 const (
-	// seedSampleSize is the number of seeds that are dialed first if there are more than maxMeshSize.
+	// maxSeedsAtOnce is the most seeds that are dialed without a sample. Nodes that join together find each other about ten
+	// times sooner as seeds than through gossip, and up to this size a sample would save few dials.
+	maxSeedsAtOnce = 64
+
+	// seedSampleSize is the number of seeds that are dialed first if there are more.
 	seedSampleSize = 2 * ringCount
 
 	// sampleTimeout is how long a sample that brings no view delays the other seeds.
@@ -29,7 +33,7 @@ type seedSample struct {
 // deferSeeds defers all but a random sample of the seeds that were just added, if they are many.
 func (m *Machine) deferSeeds(added []*seed) {
 	added = slices.DeleteFunc(added, func(s *seed) bool { return !m.unexplored(s) })
-	if len(added) <= maxMeshSize || !m.eager() || m.sample.disabled {
+	if len(added) <= maxSeedsAtOnce || !m.eager() || m.sample.disabled {
 		return
 	}
 	m.sample = seedSample{open: true, started: m.now, pullsUntil: m.now + firstContactTimeout}

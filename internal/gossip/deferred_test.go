@@ -54,7 +54,7 @@ func (l *fixture) joinThrough(nodes []string) {
 }
 
 func TestOnlyManySeedsAreSampled(t *testing.T) {
-	for seeds, want := range map[int]int{3: 3, 16: 16, 17: 8, 200: 8} {
+	for seeds, want := range map[int]int{3: 3, 24: 24, 64: 64, 65: 8, 200: 8} {
 		if got := len(withSeeds(urlsOf("", ids(seeds))...).dialedSeeds()); got != want {
 			t.Errorf("%d seeds: %d were dialed at once, want %d", seeds, got, want)
 		}

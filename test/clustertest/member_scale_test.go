@@ -19,6 +19,9 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
+// sampledSeeds is a number of seeds of which a node first dials a sample, even if one is left out.
+const sampledSeeds = 66
+
 func seedURLs(prefix string, n int) (urls []string) {
 	for i := range n {
 		urls = append(urls, fmt.Sprintf("ws://%s-%d", prefix, i))
@@ -59,7 +62,7 @@ func wantAlive(t *testing.T, s *mpreg.Server, want int) {
 
 func TestNewcomerDialsFewOfManySeeds(t *testing.T) {
 	testkit.Large(t)
-	const nodes = 40
+	const nodes = sampledSeeds
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.Seeds(1), mpregtest.Latency(time.Millisecond))
 		s, dials := joinBySeeds(t, c, seedURLs("ip", nodes))
@@ -86,7 +89,7 @@ func TestDeadSeedsDoNotHoldUpJoin(t *testing.T) {
 
 func TestNewcomerMergesGroupsAmongManySeeds(t *testing.T) {
 	testkit.Large(t)
-	const nodes = 40 // the last is a group of its own
+	const nodes = sampledSeeds // the last is a group of its own
 	for _, prefix := range []string{"node", "ip"} {
 		t.Run(prefix, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -145,22 +148,19 @@ func TestNewcomerDownloadsFunctionsOfReplicasOnce(t *testing.T) {
 	}
 }
 
-// groupedNodes is the size of the clusters of newGroups.
-const groupedNodes = 20
-
 // newGroups returns a cluster whose last few nodes have no seeds, so that each is a group of its own. Every node provides
 // the function all at a shard of its own, and the last one also provides the function last.
-func newGroups(t *testing.T, standalone int) *mpregtest.Cluster {
+func newGroups(t *testing.T, nodes, standalone int) *mpregtest.Cluster {
 	t.Helper()
-	c := mpregtest.NewCluster(t, groupedNodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
+	c := mpregtest.NewCluster(t, nodes, withoutLogs, mpregtest.Seeds(1), mpregtest.NoWait(), mpregtest.Latency(time.Millisecond),
 		mpregtest.Config(func(i int, cfg *mpreg.Config) {
 			cfg.Resources = []string{fmt.Sprint("shard=", i)}
-			if i >= groupedNodes-standalone {
+			if i >= nodes-standalone {
 				cfg.Peers = nil
 			}
 		}),
 		mpregtest.Setup(func(i int, s *mpreg.Server) error { return s.Register("all", func() int { return i }) }))
-	testkit.Must(t, c.Node(groupedNodes-1).Server().Register("last", func() {}))
+	testkit.Must(t, c.Node(nodes-1).Server().Register("last", func() {}))
 	testkit.Pass(2 * time.Second)
 	return c
 }
@@ -169,23 +169,29 @@ func newGroups(t *testing.T, standalone int) *mpregtest.Cluster {
 // dials add to that, but no call may wait for one of gossip's timers.
 func TestFirstCallsAmongManySeeds(t *testing.T) {
 	testkit.Large(t)
-	names := seedURLs("node", groupedNodes)
-	addresses := seedURLs("ip", groupedNodes)
+	const small = 20 // a large cluster takes long to start, so most cases repeat the seeds with a query
+	repeated := func(prefix string) (urls []string) {
+		for i := range sampledSeeds {
+			urls = append(urls, fmt.Sprintf("ws://%s-%d/?copy=%d", prefix, i%small, i/small))
+		}
+		return urls
+	}
+	names := seedURLs("node", small)
 	for name, tt := range map[string]struct {
-		seeds      []string
-		standalone int
+		seeds             []string
+		nodes, standalone int
 	}{
-		"one cluster":                  {names, 0},
-		"one cluster by address":       {addresses, 0},
-		"separate group":               {names, 1},
-		"group that matches the count": {addresses[1:], 1},
-		"standalone seeds":             {names, groupedNodes - 1},
-		"seeds that are gone":          {append(seedURLs("gone", 30), names...), 1},
-		"seeds that hang":              {append(seedURLs("hang", 300), names...), 1},
+		"one cluster":                  {append(repeated("node"), names...), small, 0},
+		"one cluster by address":       {repeated("ip"), small, 0},
+		"separate group":               {append(repeated("node"), names...), small, 1},
+		"group that matches the count": {seedURLs("ip", sampledSeeds)[1:], sampledSeeds, 1},
+		"standalone seeds":             {append(repeated("node"), names...), small, small - 1},
+		"seeds that are gone":          {append(seedURLs("gone", sampledSeeds), names...), small, 1},
+		"seeds that hang":              {append(seedURLs("hang", 300), names...), small, 1},
 	} {
 		for _, delay := range []time.Duration{0, 6 * time.Millisecond, 15 * time.Millisecond, 500 * time.Millisecond} {
 			inBubble(t, fmt.Sprint(name, " after ", delay), func(t *testing.T) {
-				s, _ := joinBySeeds(t, newGroups(t, tt.standalone), tt.seeds)
+				s, _ := joinBySeeds(t, newGroups(t, tt.nodes, tt.standalone), tt.seeds)
 				testkit.Must(t, s.Ready(t.Context()))
 				testkit.Pass(delay)
 				_, err := s.Client().With(mpreg.Timeout(50*time.Millisecond)).Call(t.Context(), "last")
@@ -216,12 +222,12 @@ func TestFirstFanOutsIncludeDeferredSeeds(t *testing.T) {
 			return len(results)
 		},
 	} {
-		for trial := range 3 { // the sample may include the separate group
+		for trial := range 2 { // the sample may include the separate group
 			inBubble(t, fmt.Sprint(name, " ", trial), func(t *testing.T) {
-				s, _ := joinBySeeds(t, newGroups(t, 1), seedURLs("ip", groupedNodes)[1:])
+				s, _ := joinBySeeds(t, newGroups(t, sampledSeeds, 1), seedURLs("ip", sampledSeeds)[1:])
 				testkit.Pass(500 * time.Millisecond)
-				if got := count(t, s.Client()); got != groupedNodes {
-					t.Errorf("%d nodes have replied, want %d", got, groupedNodes)
+				if got := count(t, s.Client()); got != sampledSeeds {
+					t.Errorf("%d nodes have replied, want %d", got, sampledSeeds)
 				}
 			})
 		}
