@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -76,4 +77,35 @@ func TestOnlyAReplicaThatBecameSlowIsDown(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReplicaThatNeverRespondsToHedgedCallsIsShown(t *testing.T) {
+	inBubble(t, "hangs", func(t *testing.T) {
+		var log testkit.Journal
+		c := mpregtest.NewCluster(t, 3, onAllNodes(mpreg.WithLogger(log.Logger())))
+		var hangs atomic.Bool
+		hangs.Store(true)
+		c.Node(1).Server().MustRegister("find", mpreg.Func(func(ctx context.Context) error {
+			if hangs.Load() {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		}, mpreg.Idempotent()))
+		c.Node(2).Server().MustRegister("find", mpreg.Func(func() {}, mpreg.Idempotent()))
+		c.WaitConverged()
+		client := c.Node(0).Server().Client().With(mpreg.Hedge(100*time.Millisecond), mpreg.Timeout(time.Hour))
+		keepCalling(t, 250*time.Millisecond, func(ctx context.Context) { _, _ = client.Call(ctx, "find") })
+		testkit.Pass(3 * time.Minute)
+		if got := c.Node(0).Server().Status().Ejected; !slices.Equal(got, []string{"node-1"}) {
+			t.Errorf("the ejected nodes are %q, want node-1", got)
+		}
+		if got := strings.Join(log.Take(), "\n"); strings.Count(got, "provider ejected") != 1 {
+			t.Errorf("want one warning about the ejection, got:\n%s", got)
+		}
+		hangs.Store(false)
+		testkit.Pass(2 * time.Minute)
+		if got := c.Node(0).Server().Status().Ejected; len(got) > 0 {
+			t.Errorf("%q are still ejected after the recovery", got)
+		}
+	})
 }
