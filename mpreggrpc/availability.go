@@ -2,7 +2,6 @@ package mpreggrpc
 
 import (
 	"context"
-	"errors"
 	"hash/maphash"
 	"slices"
 	"strings"
@@ -12,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // gRPC asks whether a service is up, and mpreg whether a method has a provider. The two differ if a service lacks a method, and
@@ -69,10 +68,8 @@ func (e endpoint) isLacking(ctx context.Context) bool {
 	}
 	name := functionName(e.path)
 	service, _, _ := strings.Cut(name, "/")
-	functions, err := mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client.With(mpreg.Header(wire.HeaderPrefix, service+"/")), "mpreg.functions")
-	if errors.Is(err, mpreg.ResourceExhausted) { // the call may have no room for another header
-		functions, _ = mpreg.Call[[]mpreg.FunctionInfo](ctx, e.client, "mpreg.functions")
-	}
+	client, _ := hook.ListingPrefix(ctx, e.client, service+"/").(*mpreg.Client)
+	functions, _ := mpreg.Call[[]mpreg.FunctionInfo](ctx, client, "mpreg.functions")
 	lacking := slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return strings.HasPrefix(f.Name, service+"/") }) &&
 		!slices.ContainsFunc(functions, func(f mpreg.FunctionInfo) bool { return f.Name == name })
 	e.slot().Store(&observation{endpoint: e, at: time.Now(), lacking: lacking})

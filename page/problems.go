@@ -8,7 +8,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/diagnosis"
-	"github.com/mpreg/mpreg/internal/wire"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // The limits of POST /page/problems.
@@ -64,7 +64,7 @@ func (d *diagnoser) authorize(r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	client = client.With(mpreg.Header(wire.HeaderPrefix, "mpreg.")) // only the permission matters, and this lists nothing
+	client, _ = hook.ListingPrefix(r.Context(), client, "mpreg.").(*mpreg.Client) // only the permission matters
 	if _, err := client.Call(r.Context(), "mpreg.peers"); errors.Is(err, mpreg.PermissionDenied) {
 		return err
 	}

@@ -155,23 +155,76 @@ func TestInterceptorsSeeEveryHeaderThatSelectsAResult(t *testing.T) {
 	})
 }
 
-func TestListingsBehindInterceptorsThatCheckArguments(t *testing.T) {
-	signature := func(inv *mpreg.Invocation) string { return fmt.Sprint(inv.Function, len(inv.Args)) }
-	sign := mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
-		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
-			if inv.Headers == nil {
-				inv.Headers = make(map[string]string)
+func signatureOf(inv *mpreg.Invocation) string { return fmt.Sprint(inv.Function, len(inv.Args)) }
+
+func signArguments(next mpreg.Invoker) mpreg.Invoker {
+	return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+		if inv.Headers == nil {
+			inv.Headers = make(map[string]string)
+		}
+		inv.Headers["signature"] = signatureOf(inv)
+		return next(ctx, inv)
+	}
+}
+
+func verifyArguments(_ context.Context, inv *mpreg.Invocation) error {
+	if inv.Headers["signature"] != signatureOf(inv) {
+		return errors.New("bad signature")
+	}
+	return nil
+}
+
+func TestSignedListingsAreNotRefused(t *testing.T) {
+	const price mpreg.Def[func(context.Context) error] = "price"
+	sign, verify := mpreg.Intercept(signArguments), mpreg.WithAuthorizer(verifyArguments)
+	for name, test := range map[string]struct {
+		server []mpreg.ServerOption
+		client func(*mpregtest.Node) *mpreg.Client
+	}{
+		"client":       {nil, func(n *mpregtest.Node) *mpreg.Client { return n.Client(sign) }},
+		"interceptors": {nil, func(n *mpregtest.Node) *mpreg.Client { return n.Client(mpreg.WithInterceptors(signArguments)) }},
+		"view":         {nil, func(n *mpregtest.Node) *mpreg.Client { return n.Server().Client().With(sign) }},
+		"node":         {[]mpreg.ServerOption{sign}, func(n *mpregtest.Node) *mpreg.Client { return n.Server().Client() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				options := mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return append(test.server, verify) })
+				node := mpregtest.NewCluster(t, 1, options).Node(0)
+				testkit.Must(t, price.Register(node.Server(), func(context.Context) error { return nil }, []string{"eu"}))
+				client := test.client(node)
+				testkit.Must(t, price.Check(t.Context(), client))
+				for _, err := range client.With(mpreg.At("eu")).CallAll(t.Context(), "price") {
+					testkit.Must(t, err)
+				}
+				if refused := node.Server().Status().Refused; len(refused) > 0 {
+					t.Errorf("the node has refused %v", refused)
+				}
+			})
+		})
+	}
+}
+
+// TestCheckAsksForOneFunctionIfNothingVerifiesIt matters in large clusters, where each failed call of a stub makes a listing.
+func TestCheckAsksForOneFunctionIfNothingVerifiesIt(t *testing.T) {
+	const price mpreg.Def[func(context.Context) error] = "price"
+	synctest.Test(t, func(t *testing.T) {
+		var prefix string
+		observe := mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
+			return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+				prefix += inv.Headers["mpreg.call.prefix"]
+				return next(ctx, inv)
 			}
-			inv.Headers["signature"] = signature(inv)
-			return next(ctx, inv)
+		})
+		s := mpregtest.NewCluster(t, 1).Node(0).Server()
+		testkit.Must(t, price.Register(s, func(context.Context) error { return nil }, nil))
+		testkit.Must(t, price.Check(t.Context(), s.Client().With(observe)))
+		if prefix != "price" {
+			t.Errorf("the listing has the prefix %q, want price", prefix)
 		}
 	})
-	verify := mpreg.WithAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
-		if inv.Headers["signature"] != signature(inv) {
-			return errors.New("bad signature")
-		}
-		return nil
-	})
+}
+
+func TestListingsBehindInterceptorsThatCheckArguments(t *testing.T) {
 	takesNoArguments := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			if len(inv.Args) > 0 {
@@ -193,7 +246,7 @@ func TestListingsBehindInterceptorsThatCheckArguments(t *testing.T) {
 		client []mpreg.ClientOption
 		listed int // of the two functions
 	}{
-		"signed":    {verify, []mpreg.ClientOption{sign}, 2},
+		"signed":    {mpreg.WithAuthorizer(verifyArguments), []mpreg.ClientOption{mpreg.Intercept(signArguments)}, 2},
 		"rejected":  {mpreg.WithInterceptors(cacheByArguments, takesNoArguments), nil, 2},
 		"converted": {mpreg.WithInterceptors(toCBOR), []mpreg.ClientOption{mpreg.Intercept(toCBOR)}, 1},
 	} {
