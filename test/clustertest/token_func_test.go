@@ -137,6 +137,31 @@ func TestTokenFuncAloneGuardsJoining(t *testing.T) {
 	})
 }
 
+// TestTokenIsRenewedJustBeforeItExpires has a provider that is back 2 s before the tokens of a client and two nodes expire.
+func TestTokenIsRenewedJustBeforeItExpires(t *testing.T) {
+	for _, outage := range []time.Duration{8 * time.Second, 25 * time.Second, 55 * time.Second} {
+		inBubble(t, outage.String(), func(t *testing.T) {
+			token := mpreg.WithTokenFunc(func(context.Context) (string, error) {
+				expiry := time.Now().Truncate(time.Minute).Add(time.Minute)
+				switch left := time.Until(expiry); {
+				case left <= 2*time.Second:
+					expiry = expiry.Add(time.Minute)
+				case left < 2*time.Second+outage:
+					return "", errVaultDown
+				}
+				return expiry.Format(time.RFC3339), nil
+			})
+			c := mpregtest.NewCluster(t, 2, onAllNodes(token, mpreg.WithAuthenticator(checkTimedToken)))
+			client := c.Node(0).Client(token)
+			c.Node(1).Server().MustRegister("wait", testkit.Pass)
+			c.WaitConverged()
+			_, err := client.Call(t.Context(), "wait", 5*time.Minute)
+			testkit.Must(t, err)
+		})
+	}
+}
+
+// TestFailingTokenFuncIsAskedLessOften has a node without connections, which no renewal could save.
 func TestFailingTokenFuncIsAskedLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var isBroken atomic.Bool
