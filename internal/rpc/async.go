@@ -31,19 +31,18 @@ var errTooLarge = errors.New("request is too large to send without blocking")
 // was sent, and unless the error is ErrLostUnsent, handler is not called. f is scratch memory, and is empty afterwards.
 func (p *Peer) Start(ctx context.Context, x *Pending, r *wire.Request, f *wire.Frame, handler ResponseHandler) (uint64, error) {
 	x.reply = reply{handler: handler, repeatable: r.Repeatable}
-	id, err := p.slots.put(&x.reply)
-	if err != nil {
+	var options link.SendOptions
+	if err := p.register(ctx, &x.reply, r, &options); err != nil {
 		return 0, err
 	}
-	options := requestOptions(id, r)
-	applyDeadline(ctx, r, options)
-	err = p.encodeRequest(f, id, r)
+	id := options.Call.ID
+	err := p.encodeRequest(f, id, r)
 	if limit := p.remoteHello.Limits.MessageBytes; limit > 0 && int64(f.Size()) > limit {
 		err = errTooLarge
 	}
 	if err == nil {
 		var scratch [4][]byte
-		err = p.Link.Queue(f.Parts(scratch[:0]), options)
+		err = p.Link.Queue(f.Parts(scratch[:0]), &options)
 	}
 	f.Reset()
 	if err != nil {

@@ -43,7 +43,13 @@ func (p *Peer) endCall(id uint64, e *rpcerr.Error) { p.Cancel(id, e, false) }
 // AbandonRepeatable fails with e the pending calls that can be sent again; see [wire.Request.Repeatable]. The others
 // keep waiting, because a response is their only chance to succeed.
 func (p *Peer) AbandonRepeatable(e *rpcerr.Error) {
-	for _, id := range p.slots.ids((*reply).mayRepeat) {
+	var ids []uint64
+	p.slots.each(func(id uint64, r *reply) {
+		if r.mayRepeat() {
+			ids = append(ids, id)
+		}
+	})
+	for _, id := range ids {
 		p.failCall(id, e.Normalized()) // a copy, which the call may modify
 	}
 }

@@ -107,16 +107,15 @@ func (s *slotTable[T]) find(id uint64) *slot[T] {
 	return nil
 }
 
-// ids returns the IDs of the values that match.
-func (s *slotTable[T]) ids(match func(T) bool) (ids []uint64) {
+// each calls f for each value, with mu held.
+func (s *slotTable[T]) each(f func(id uint64, v T)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range s.slots {
-		if e := &s.slots[i]; e.taken && match(e.value) {
-			ids = append(ids, uint64(e.generation)<<32|uint64(i))
+		if e := &s.slots[i]; e.taken {
+			f(uint64(e.generation)<<32|uint64(i), e.value)
 		}
 	}
-	return ids
 }
 
 // len returns the number of stored values.
