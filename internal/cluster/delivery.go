@@ -22,29 +22,35 @@ const (
 // last byte does not tell when the fault began, but the first unanswered probe does. Unanswered probes alone prove
 // nothing, because on a slow link the pongs wait behind other data.
 type delivery struct {
-	received time.Time // when the latest bytes had arrived, as of the last tick
-	pongs    uint64    // as of the last tick
-	probed   bool      // a probe was sent since the last pong
+	received time.Time // [link.Link.LastFromPeer] as of the last tick
+	replies  uint64    // as of the last tick
+	probed   bool      // a probe was sent since the last reply
+
+	// hasHeartbeats means that the link is the best one, or was when it went silent. A pong may come from a proxy, so it ends
+	// the quiet only of the other links, which have no better evidence.
+	hasHeartbeats bool
 
 	quietTicks      int // consecutive ticks without new bytes
 	unansweredTicks int // consecutive ticks at which a probe had no response
 }
 
-// tick records what l has received since the last tick.
-func (d *delivery) tick(l *link.Link) {
+// tick records what l has received since the last tick, and reports whether that includes a reply.
+func (d *delivery) tick(l *link.Link) (replied bool) {
+	received, replies := l.LastFromPeer(), l.Replies()
+	replied = replies != d.replies
 	d.quietTicks++
-	if received := l.LastReceived(); !received.Equal(d.received) {
-		d.received = received
+	if !received.Equal(d.received) || replied && !d.hasHeartbeats {
 		d.quietTicks = 0
 	}
-	if pongs := l.Pongs(); pongs != d.pongs {
-		d.pongs = pongs
+	d.received, d.replies = received, replies
+	if replied {
 		d.probed = false
 		d.unansweredTicks = 0
 	}
 	if d.probed {
 		d.unansweredTicks++
 	}
+	return replied
 }
 
 // isFresh reports whether heartbeats arrive. With jitter, one tick may pass without any.

@@ -18,6 +18,7 @@ const (
 // path.
 type stuckLinks struct {
 	last   time.Time   // when a link last got stuck, or calls returned to the links; guarded by memberTable.mu
+	minSeq uint64      // [Link.seq] of the link that replaced it; older ones shared its fault; guarded by memberTable.mu
 	began  bool        // calls have preferred a relay before; guarded by memberTable.mu
 	active atomic.Bool // calls prefer a relay; they read it without the lock
 }
@@ -33,6 +34,12 @@ func (s *stuckLinks) add() (first bool) {
 	first = !s.began
 	s.began = true
 	return first
+}
+
+// reset forgets the stuck links, because one of them has recovered.
+func (s *stuckLinks) reset() {
+	s.last, s.minSeq = time.Time{}, 0
+	s.active.Store(false)
 }
 
 // expire lets calls use the member's links again after relayPeriod. If the fault lasts, one stuck link then suffices.

@@ -106,7 +106,7 @@ func (c *Cluster) onTimer() {
 		ticked = m.NextTick() <= now
 		for _, peer := range c.table.members {
 			if l := peer.gossipLink; l != nil {
-				m.MarkActive(peer.ID, l.Peer.Link.LastReceived().Sub(c.table.epoch))
+				m.MarkActive(peer.ID, l.Peer.Link.LastFromPeer().Sub(c.table.epoch))
 			}
 		}
 		m.SetLoad(uint64(max(load, 0)))

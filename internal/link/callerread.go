@@ -24,7 +24,7 @@ const parkAfter = 8
 
 // Owners of a link's read side.
 const (
-	ownerLoop   int32 = iota // the read loop is running
+	ownerLoop   int32 = iota // the read loop is running, or a caller that has stopped reading is about to name the next owner
 	ownerNone                // the read loop is parked, and the next caller may acquire the read side
 	ownerCaller              // a caller is reading in ReadUntil
 )
@@ -40,14 +40,14 @@ type callerReads struct {
 	watchdog *watchdog     // calls check
 	lastUses atomic.Uint64 // uses at the last check
 
-	interrupt   func()        // interrupts a caller's read; bound once to save an allocation per call
+	interrupt   func()        // [Link.InterruptCaller]; bound once to save an allocation per call
 	interrupted chan struct{} // signaled when interrupt has finished
 }
 
 // init enables caller-driven reads, if they are configured and supported. A
 // deadline must be able to interrupt a read without losing data. TLS allows that, since it
 // keeps a partial record, except during a renegotiation; see tlsClient.
-func (cr *callerReads) init(c *conn, cfg *Config) {
+func (cr *callerReads) init(c *conn, cfg *Config, interrupt func()) {
 	if cfg.MayPark == nil || bareSocket(c.raw) == nil {
 		return
 	}
@@ -55,8 +55,13 @@ func (cr *callerReads) init(c *conn, cfg *Config) {
 	cr.watchdog = &c.watchdog
 	cr.unpark = make(chan struct{}, 1)
 	cr.interrupted = make(chan struct{}, 1)
-	cr.interrupt = func() {
-		_ = c.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
+	cr.interrupt = interrupt
+}
+
+// InterruptCaller makes the caller in [Link.ReadUntil] return, if there is one. The read loop then takes over.
+func (r *reader) InterruptCaller() {
+	if cr := &r.callerReads; cr.owner.CompareAndSwap(ownerCaller, ownerLoop) {
+		_ = r.conn.Conn.SetReadDeadline(time.Unix(1, 0)) // fails if the connection is closed, which ends the read too
 		cr.interrupted <- struct{}{}
 	}
 }
@@ -133,13 +138,7 @@ func (r *reader) ReadUntil(ctx context.Context, done <-chan struct{}) {
 	defer r.endCallerRead(done) // even if the application's logger panics
 	if ctx.Done() != nil {
 		stop := context.AfterFunc(ctx, cr.interrupt)
-		defer func() {
-			if !stop() {
-				// The interrupt has begun. Wait until it has set its deadline, and clear that for the next reader.
-				<-cr.interrupted
-				_ = r.conn.Conn.SetReadDeadline(time.Time{})
-			}
-		}()
+		defer stop() // an interrupt that has begun may hit the next caller, whose response the read loop then reads
 	}
 	// The previous caller may already have read this response.
 	for len(done) == 0 {
@@ -153,6 +152,11 @@ func (r *reader) ReadUntil(ctx context.Context, done <-chan struct{}) {
 // call is pending or there is work that only the loop can do.
 func (r *reader) endCallerRead(done <-chan struct{}) {
 	cr := &r.callerReads
+	if interrupted := !cr.owner.CompareAndSwap(ownerCaller, ownerLoop); interrupted {
+		// Wait until the interrupt has set its deadline, and clear that for the next reader.
+		<-cr.interrupted
+		_ = r.conn.Conn.SetReadDeadline(time.Time{})
+	}
 	r.inline.callerReading = false
 	r.conn.idle()
 	gotResponse := len(done) > 0
@@ -161,6 +165,5 @@ func (r *reader) endCallerRead(done <-chan struct{}) {
 		cr.release()
 		return
 	}
-	cr.owner.Store(ownerLoop)
 	cr.unpark <- struct{}{}
 }

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -252,6 +253,36 @@ func TestCallerReadsEnd(t *testing.T) {
 				<-ended
 				caller.Wait()
 			})
+		}
+	}
+}
+
+// TestInterruptCaller interrupts a caller without a deadline, whose response never comes. Later calls must still work.
+func TestInterruptCaller(t *testing.T) {
+	for _, secure := range []bool{false, true} {
+		c, _, _ := newEchoClient(t, secure, direct)
+		if _, callerReads := c.link.FastPaths(); !callerReads {
+			t.Skip("callers do not read on this system")
+		}
+		for interrupted := 0; interrupted < 3; {
+			c.link.InterruptCaller() // without a caller, it does nothing
+			_, err := c.call(context.Background(), "x")
+			check(t, err)
+			before := c.link.ReadByCallers()
+			var caller sync.WaitGroup
+			var returned atomic.Bool
+			caller.Go(func() {
+				c.link.ReadUntil(context.Background(), nil)
+				returned.Store(true)
+			})
+			for !returned.Load() {
+				c.link.InterruptCaller()
+				runtime.Gosched()
+			}
+			caller.Wait()
+			if c.link.ReadByCallers() > before {
+				interrupted++
+			}
 		}
 	}
 }

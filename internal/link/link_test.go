@@ -390,8 +390,16 @@ func TestProbeStartsNoTimeout(t *testing.T) {
 		if err := server.Err(); err != nil || !server.LastReceived().Equal(time.Now()) {
 			t.Errorf("the link ended with %v, and last received data %v ago", err, time.Since(server.LastReceived()))
 		}
-		if pongs := server.Pongs(); pongs != 1 {
+		if pongs := server.Replies(); pongs != 1 {
 			t.Errorf("%d pongs have arrived, want 1", pongs)
+		}
+		if got := time.Since(server.LastFromPeer()); got != 5*time.Second {
+			t.Errorf("the peer itself last sent data %v ago, want 5s: a proxy may have sent the pong", got)
+		}
+		check(t, peer.WriteControl(websocket.PongMessage, nil, time.Time{}))
+		synctest.Wait()
+		if got := time.Since(server.LastFromPeer()); got != 0 {
+			t.Errorf("after a heartbeat, the peer last sent data %v ago", got)
 		}
 		_ = peer.Close()
 		<-reading

@@ -291,3 +291,74 @@ func TestReplacedConnectionKeepsLongCall(t *testing.T) {
 		testkit.Must(t, r.call(35*time.Second, 0, 36*time.Second))
 	})
 }
+
+// outage keeps the open connections between nodes 0 and 1 quiet for longer than new ones, as TCP's backoff does.
+func (r *stuckRig) outage(backoff time.Duration) {
+	hook.MakeStuck(r.Cluster, 0, 1, 0)
+	hook.MakeStuck(r.Cluster, 1, 0, 0)
+	testkit.Pass(backoff)
+	r.Heal()
+}
+
+// TestOutagesAreNotStuckConnections checks that calls stay on the new connection even before the old one has recovered.
+func TestOutagesAreNotStuckConnections(t *testing.T) {
+	for _, backoff := range []time.Duration{6400 * time.Millisecond, 12600 * time.Millisecond} {
+		for name, pending := range map[string]time.Duration{"idle": 0, "with a pending call": time.Minute} {
+			stuckTrials(t, fmt.Sprint(name, " for ", backoff), 3, func(r *stuckRig) {
+				go func() { _ = r.call(pending, 0, time.Hour) }()
+				for range 3 {
+					testkit.Pass(time.Second)
+					time.AfterFunc(6*time.Second, func() {
+						if !r.isDirect() {
+							r.t.Error("calls use a relay, although the new connection works")
+						}
+					})
+					r.outage(backoff)
+					testkit.Pass(3 * time.Second)
+					if !r.isDirect() {
+						r.t.Fatal("calls use a relay after the outage")
+					}
+				}
+			})
+		}
+	}
+}
+
+// TestRelayEndsWhenStuckConnectionRecovers has a connection that stays stuck, and then one that had only paused.
+func TestRelayEndsWhenStuckConnectionRecovers(t *testing.T) {
+	stuckTrials(t, "second recovers", 3, func(r *stuckRig) {
+		for range 2 {
+			hook.MakeStuck(r.Cluster, 0, 1, 0)
+			hook.MakeStuck(r.Cluster, 1, 0, 0)
+			testkit.Pass(7 * time.Second)
+			r.isDirect()
+		}
+		if r.isDirect() {
+			r.t.Fatal("calls do not prefer the relay")
+		}
+		r.Heal()
+		testkit.Pass(3 * time.Second)
+		if !r.isDirect() {
+			r.t.Error("calls use a relay, although the connections have recovered")
+		}
+	})
+}
+
+// TestCutMovesUnsentCallsThatNameTheirNode has calls whose senders wait, behind one that fills the connection's buffer.
+func TestCutMovesUnsentCallsThatNameTheirNode(t *testing.T) {
+	stuckTrials(t, "both ways", 3, func(r *stuckRig) {
+		client := r.Node(0).Server().Client().With(mpreg.OnNode("node-1"), mpreg.Timeout(time.Minute))
+		cutBothWays(r.Cluster, 0, 1)
+		failures := r.load(6, 100*time.Millisecond, func(i int) error {
+			view := client
+			if i%2 == 1 { // events make the call a stream between the nodes
+				view = client.With(mpreg.OnEvent(func(mpreg.Event) {}))
+			}
+			_, err := view.Call(r.t.Context(), "wait", 0, strings.Repeat("x", 400_000))
+			return err
+		})
+		if len(failures) > 0 {
+			r.t.Errorf("%d calls failed: %v", len(failures), failures[0])
+		}
+	})
+}
