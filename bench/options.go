@@ -1,13 +1,20 @@
 package main
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/mpreg/mpreg"
+)
 
 // plain is the reference row of optionSection.
 const plain = "no options"
 
-// optionSection measures the cost of observers, metrics and tracing.
-var optionSection = contenderSection("options", append([]contender{mpregEcho(plain, echoMessage, cbor)}, watchings...),
-	echoTasks(1, manyCallers), optionTables)
+// clientOptions are the rows of optionSection that change only the client.
+var clientOptions = []contender{mpregEcho(plain, echoMessage, cbor), mpregEcho("Idempotent", echoMessage, cbor, mpreg.Idempotent())}
+
+// optionSection measures the cost of the option Idempotent, and of observers, metrics and tracing.
+var optionSection = contenderSection("options", slices.Concat(clientOptions, watchings), echoTasks(1, manyCallers), optionTables)
 
 func optionTables(_ settings, results []*result) []table {
 	t := table{

@@ -75,15 +75,12 @@ func (cl *clientLink) probeWhileActive(interval time.Duration) error {
 		silent++
 		if silent > maxSilentProbes {
 			cl.abandon()
-			cl.silentSince = lastReceived
-			time.AfterFunc(hedgeDelay-maxSilentProbes*interval, cl.reportSilence)
+			s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
+			cl.conn.goroutines.Go(func() { s.hedgeAfter(hedgeDelay - maxSilentProbes*interval) })
 			return errSilent
 		}
 	}
 }
-
-// hasRecovered reports whether the link has received data since it went silent. cl.silence must be done.
-func (cl *clientLink) hasRecovered() bool { return cl.Link.LastReceived().After(cl.silentSince) }
 
 // await waits for event. It fails if the link cannot take new calls any more.
 func await[T any](cl *clientLink, event <-chan T) error {

@@ -2,7 +2,9 @@ package clientconn
 
 import (
 	"context"
+	"time"
 
+	"github.com/mpreg/mpreg/internal/link"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -12,62 +14,99 @@ import (
 // result counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
 // fail if that node is the only provider of its function.
 //
-// No error ends the other attempt, not even a function's own. The function may have failed because it needs the paused
-// node, or because the other attempt holds a lock.
+// The hedges end when the link recovers, because they would only take bandwidth and capacity from the first attempts. A
+// hedge's error does not end the first attempt: the function may have failed because it needs the paused node.
 
-// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
-// which a second transfer would make twice as slow.
-const maxHedgeBytes = 64 << 10
+const (
+	// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
+	// which a second transfer would make twice as slow.
+	maxHedgeBytes = 64 << 10
 
-// attempt makes one attempt to execute a request on cl, and hedges it if cl goes silent.
+	// recoveryPoll is how often a link with hedges is checked for its recovery.
+	recoveryPoll = 50 * time.Millisecond
+)
+
+// attempt makes one attempt to execute a request on cl. It only tags a request that may be hedged, so that a link that works
+// costs nothing more.
 func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wire.Response, error) {
 	// Two attempts cannot share a stream, and another node cannot respond for this one.
 	if !rt.Idempotent || rt.Receiver != nil || rt.Request.Input() != nil || isNodeSpecific(rt.Request) {
 		return c.sendOn(ctx, cl, rt)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	h := &hedge{request: *rt.Request, done: make(chan struct{})}
-	stop := context.AfterFunc(cl.silence, func() {
-		defer close(h.done)
-		h.run(ctx, cl)
-		if succeeded(h.response) {
-			cancel()
-		}
-	})
+	rt.ctx, rt.hedge = ctx, nil
+	rt.Buffer.SetTag(rt)
 	response, err := c.sendOn(ctx, cl, rt)
-	if stop() {
+	rt.Buffer.SetTag(nil)
+	if rt.hedge == nil {
 		return response, err
 	}
-	if succeeded(response) {
-		cancel()
+	return rt.hedge.outcome(ctx, c, response, err)
+}
+
+// A silence is the state of a link that was abandoned because it receives nothing.
+type silence struct {
+	link     *clientLink
+	replies  uint64 // of the link when it was abandoned
+	received int64  // likewise, in bytes
+	verdict  lossVerdict
+}
+
+// lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
+// may have failed. So it takes a pong, or a transfer behind which the pong may be waiting.
+func (s *silence) lasts() bool {
+	return s.link.Link.Replies() == s.replies && s.link.Link.BytesReceived()-s.received < link.LargeMessage
+}
+
+// outlasts waits for d, and reports whether the link is still open and silent.
+func (s *silence) outlasts(d time.Duration) bool {
+	select {
+	case <-s.link.ended:
+		return false
+	case <-time.After(d):
+		return s.lasts()
 	}
-	<-h.done
-	switch {
-	case succeeded(response):
-		return response, nil
-	case succeeded(h.response):
-		return h.response, nil
+}
+
+// hedgeAfter hedges the tagged requests after delay, and cancels the hedges if the link recovers. If it ends instead, they
+// continue.
+func (s *silence) hedgeAfter(delay time.Duration) {
+	if !s.outlasts(delay) {
+		return
 	}
-	failure := failureOf(response, err)
-	if h.mayHaveRun && failure.Executed == rpcerr.ExecutedNo {
-		failure = failure.WithExecuted(rpcerr.ExecutedMaybe)
+	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
+	var hedges []*hedge
+	s.link.EachTagged(func(id uint64, tag any) {
+		rt, _ := tag.(*RoundTrip)
+		ctx, cancel := context.WithCancel(rt.ctx)
+		rt.hedge = &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
+		hedges = append(hedges, rt.hedge)
+		go rt.hedge.run(ctx, s, id) // outcome waits for it
+	})
+	for len(hedges) > 0 && s.outlasts(recoveryPoll) {
 	}
-	return nil, failure
+	if !isClosed(s.link.ended) {
+		for _, h := range hedges {
+			h.cancel()
+		}
+	}
 }
 
 // A hedge is the second attempt of a request whose link has gone silent.
 type hedge struct {
 	request wire.Request // a copy, because sending sets the timeout
+	cancel  context.CancelFunc
 	done    chan struct{}
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none
 	mayHaveRun bool
+	canceled   bool // it was sent, and then its context ended
 }
 
-// run sends the request on the link that follows silent, unless it is too large.
-func (h *hedge) run(ctx context.Context, silent *clientLink) {
+// run sends the request on the next link, unless it is too large or the retry budget forbids that. A success ends the first
+// attempt, whose ID is first.
+func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
+	defer close(h.done)
 	size := 0
 	for i := range h.request.Commands {
 		size += h.request.Commands[i].Size()
@@ -75,13 +114,46 @@ func (h *hedge) run(ctx context.Context, silent *clientLink) {
 	if size > maxHedgeBytes {
 		return
 	}
-	c := silent.conn
+	c := s.link.conn
 	next, err := c.getLink(ctx, true)
-	if err != nil || silent.hasRecovered() {
+	if err != nil || !s.lasts() || !c.silences.isIsolated(s.link.url, &s.verdict) && !c.retries.Withdraw() {
 		return
 	}
-	h.response, err = c.sendOn(ctx, next, &RoundTrip{Request: &h.request, Buffer: rpc.NewExchange()})
-	h.mayHaveRun = succeeded(h.response) || !notStarted(&h.request, failureOf(h.response, err))
+	if h.send(ctx, next); succeeded(h.response) {
+		s.link.Peer.Cancel(first, rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "another node has responded"), true)
+	}
+}
+
+func (h *hedge) send(ctx context.Context, cl *clientLink) {
+	var err error
+	h.response, err = cl.conn.sendOn(ctx, cl, &RoundTrip{Request: &h.request, Buffer: rpc.NewExchange()})
+	h.mayHaveRun = h.mayHaveRun || succeeded(h.response) || !notStarted(&h.request, failureOf(h.response, err))
+	h.canceled = err != nil && ctx.Err() != nil
+}
+
+// outcome returns the outcome of both attempts, given that of the first. A result or a function's own error is final. Any
+// other failure may be due to the silence, so the hedge may finish, or starts again if it has already been canceled.
+func (h *hedge) outcome(ctx context.Context, c *Conn, response *wire.Response, err error) (*wire.Response, error) {
+	defer h.cancel()
+	if succeeded(response) || failureOf(response, err).Executed == rpcerr.ExecutedYes {
+		h.cancel()
+		<-h.done
+		return response, err
+	}
+	<-h.done
+	if h.canceled && ctx.Err() == nil {
+		if next, err := c.getLink(ctx, true); err == nil {
+			h.send(ctx, next)
+		}
+	}
+	if succeeded(h.response) {
+		return h.response, nil
+	}
+	failure := failureOf(response, err)
+	if h.mayHaveRun && failure.Executed == rpcerr.ExecutedNo {
+		failure = failure.WithExecuted(rpcerr.ExecutedMaybe)
+	}
+	return nil, failure
 }
 
 // succeeded reports whether a response, which may be nil, has a result.

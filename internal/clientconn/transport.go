@@ -29,4 +29,7 @@ type RoundTrip struct {
 	Receiver   rpc.Receiver // receives stream items and events; may be nil
 	Idempotent bool         // the request may safely run twice
 	AnyNode    bool         // any node can respond for the whole cluster
+
+	ctx   context.Context // of the pending attempt, if that may be hedged
+	hedge *hedge          // of that attempt; nil unless its link has gone silent
 }

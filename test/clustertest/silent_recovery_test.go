@@ -1,0 +1,223 @@
+package clustertest_test
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// A holdingDialer can hold the traffic of a client's open connections, while new ones work.
+type holdingDialer struct {
+	cluster *mpregtest.Cluster
+	latest  atomic.Pointer[holdingConn]
+}
+
+type holdingConn struct {
+	net.Conn
+	readsFrom, writesFrom atomic.Int64 // Unix times in ns
+	closed                chan struct{}
+	once                  sync.Once
+}
+
+func (d *holdingDialer) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	raw, err := d.cluster.Dial(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	c := &holdingConn{Conn: raw, closed: make(chan struct{})}
+	d.latest.Store(c)
+	return c, nil
+}
+
+// hold delays the directions of the latest connection.
+func (d *holdingDialer) hold(reads, writes time.Duration) {
+	c := d.latest.Load()
+	c.readsFrom.Store(time.Now().Add(reads).UnixNano())
+	c.writesFrom.Store(time.Now().Add(writes).UnixNano())
+}
+
+func (c *holdingConn) waitUntil(at *atomic.Int64) {
+	if d := time.Until(time.Unix(0, at.Load())); d > 0 {
+		select {
+		case <-time.After(d):
+		case <-c.closed:
+		}
+	}
+}
+
+func (c *holdingConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.waitUntil(&c.readsFrom)
+	return n, err
+}
+
+func (c *holdingConn) Write(p []byte) (int, error) {
+	c.waitUntil(&c.writesFrom)
+	return c.Conn.Write(p)
+}
+
+func (c *holdingConn) Close() error {
+	c.once.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}
+
+// A recoveryRig has an idempotent client of one node, and counts the runs of its function f.
+type recoveryRig struct {
+	holdingDialer
+	client        *mpreg.Client
+	runs, running atomic.Int32
+}
+
+func newRecoveryRig(t *testing.T, f func(context.Context) error) *recoveryRig {
+	t.Helper()
+	r := new(recoveryRig)
+	r.cluster = mpregtest.NewCluster(t, 1, mpregtest.Latency(time.Millisecond))
+	r.cluster.Node(0).Server().MustRegister("f", func(ctx context.Context, _ ...string) error {
+		r.running.Add(1)
+		defer r.running.Add(-1)
+		r.runs.Add(1)
+		return f(ctx)
+	})
+	r.client = r.cluster.Client(mpreg.WithDialer(r.dial), mpreg.Idempotent())
+	testkit.Must(t, r.client.Ready(t.Context()))
+	return r
+}
+
+func (r *recoveryRig) start(t *testing.T, args ...any) <-chan testkit.Outcome[mpreg.Value] {
+	return testkit.Later(func() (mpreg.Value, error) { return r.client.Call(t.Context(), "f", args...) })
+}
+
+// backoff is how long TCP keeps a connection quiet after an outage of about 4 s.
+const backoff = 6400 * time.Millisecond
+
+func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
+	for name, test := range map[string]struct {
+		writes time.Duration // for which they are held
+		result int           // bytes of another call, whose response arrives when the reads resume
+		want   int32
+	}{
+		"pong":                     {writes: backoff, want: 1},
+		"transfer before the pong": {writes: time.Minute, result: 100_000, want: 1},
+		"only a late response":     {writes: time.Minute, result: 10, want: 2},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 9*time.Second) })
+			r.cluster.Node(0).Server().MustRegister("other", func() iter.Seq2[string, error] {
+				return func(yield func(string, error) bool) {
+					testkit.Pass(2 * time.Second)
+					yield(strings.Repeat("x", test.result), nil)
+				}
+			})
+			go func() {
+				for range r.client.Stream(t.Context(), "other") { // a stream is not hedged
+					continue
+				}
+			}()
+			done := r.start(t)
+			testkit.Pass(100 * time.Millisecond)
+			r.hold(backoff, test.writes)
+			testkit.Pass(backoff - 100*time.Millisecond)
+			if got := r.running.Load(); got != 2 {
+				t.Fatalf("%d attempts run during the silence, want 2", got)
+			}
+			testkit.Pass(300 * time.Millisecond)
+			if got := r.running.Load(); got != test.want {
+				t.Errorf("%d attempts run afterwards, want %d", got, test.want)
+			}
+			testkit.Must(t, (<-done).Err)
+		})
+	}
+}
+
+func TestHedgeDoesNotHoldBackTheFunctionsError(t *testing.T) {
+	inBubble(t, "without a pong", func(t *testing.T) {
+		r := newRecoveryRig(t, func(ctx context.Context) error {
+			_ = workFor(ctx, 6*time.Second)
+			return errors.New("sold out")
+		})
+		done := r.start(t)
+		testkit.Pass(100 * time.Millisecond)
+		r.hold(backoff, time.Minute)
+		testkit.Pass(backoff + 100*time.Millisecond)
+		if len(done) == 0 || r.runs.Load() != 2 || r.running.Load() != 0 {
+			t.Fatalf("%d calls have ended, with %d runs of which %d continue", len(done), r.runs.Load(), r.running.Load())
+		}
+		testkit.WantError(t, "the call", (<-done).Err, mpreg.Failed, mpreg.ExecutedYes)
+	})
+}
+
+// TestHedgeRestartsIfTheRecoveredNodeCannotServe has a node that denies the call well after the hedge was canceled.
+func TestHedgeRestartsIfTheRecoveredNodeCannotServe(t *testing.T) {
+	inBubble(t, "denied", func(t *testing.T) {
+		deny := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error {
+			testkit.Pass(time.Second)
+			return errors.New("cannot reach the policy store")
+		})
+		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+			return [][]mpreg.ServerOption{{deny}, nil}[i]
+		}))
+		c.Node(1).Server().MustRegister("f", workFor)
+		c.WaitConverged()
+		client := c.ClientOf([]int{0, 1}, mpreg.Idempotent())
+		testkit.Must(t, client.Ready(t.Context()))
+		c.Node(0).Freeze()
+		time.AfterFunc(backoff, c.Node(0).Thaw)
+		_, err := client.Call(t.Context(), "f", 5*time.Second)
+		testkit.Must(t, err)
+	})
+}
+
+// TestHedgeEndsAnAttemptThatWaitsToBeSent fills the connection's queue.
+func TestHedgeEndsAnAttemptThatWaitsToBeSent(t *testing.T) {
+	inBubble(t, "queue full", func(t *testing.T) {
+		r := newRecoveryRig(t, func(context.Context) error { return nil })
+		r.hold(time.Minute, time.Minute)
+		var calls []<-chan testkit.Outcome[mpreg.Value]
+		for range 150 {
+			calls = append(calls, r.start(t, strings.Repeat("x", 60_000)))
+		}
+		testkit.Pass(backoff)
+		for _, done := range calls {
+			if len(done) == 0 {
+				t.Fatal("a call still waits for the silent connection")
+			}
+			testkit.Must(t, (<-done).Err)
+		}
+	})
+}
+
+func TestHedgesOfARepeatedSilenceUseTheRetryBudget(t *testing.T) {
+	const calls, budget = 300, 100
+	inBubble(t, "three silences", func(t *testing.T) {
+		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 10*time.Second) })
+		for _, step := range []struct {
+			after  time.Duration
+			hedges int32
+		}{{0, calls}, {0, budget}, {time.Minute, calls}} {
+			testkit.Pass(step.after)
+			r.runs.Store(0)
+			var pending []<-chan testkit.Outcome[mpreg.Value]
+			for range calls {
+				pending = append(pending, r.start(t))
+			}
+			testkit.Pass(100 * time.Millisecond)
+			r.hold(backoff, backoff)
+			for _, done := range pending {
+				testkit.Must(t, (<-done).Err)
+			}
+			if got := r.runs.Load() - calls; got != step.hedges {
+				t.Errorf("%d calls were hedged, want %d", got, step.hedges)
+			}
+		}
+	})
+}
