@@ -162,36 +162,36 @@ export class Exchange {
     const { idempotent, onBehalfOf, onEvent } = this.#settings;
     // Two attempts cannot share a stream, and a nested call has no other link to go to.
     const streams = this.#request.stream || this.#upload || onEvent;
-    if (idempotent && !streams && onBehalfOf == null) return this.#attemptWithHedge(link);
-    return this.#waitFor((resolve, reject) => this.#send(link, resolve, reject));
+    const mayHedge = idempotent && !streams && onBehalfOf == null;
+    return this.#waitFor((resolve, reject) => (mayHedge ? this.#sendWithHedge(link, resolve, reject) : this.#send(link, resolve, reject)));
   }
 
-  /** Makes one attempt, and a second on the next link if the first goes silent. */
-  async #attemptWithHedge(link: Link): Promise<Incoming> {
-    const first = new Deferred<Incoming>();
-    let hedge: Hedge | undefined;
-    let cancelFirst: Cancel | undefined;
-    const unsubscribe = link.onSilence(() => {
+  /** Makes one attempt, and a second on the next link for as long as the first is silent. */
+  #sendWithHedge(link: Link, resolve: (response: Incoming) => void, reject: (reason: unknown) => void): Cancel {
+    let hedge: Hedge | undefined; // it and its promises exist only after a silence, so that other calls stay cheap
+    let cancelFirst: Cancel | undefined = undefined; // #send may fail before it returns
+    const unsubscribe = link.onSilence((recovery) => {
       hedge = new Hedge(this.#connection, link, (u, next) => this.#encode(u, next));
       this.#hedges.push(hedge);
-      void hedge.outcome.then((outcome) => outcome && first.resolve(outcome));
+      // The first attempt is then ahead, and the second would only take its bandwidth and the provider's slots.
+      void recovery.then(() => hedge?.cancel());
+      void hedge.outcome.then((outcome) => outcome && end(resolve, outcome));
     });
-    const outcome = async () => {
-      const response = await first.promise;
+    const cancel = () => {
       unsubscribe();
-      return response.error ? ((await hedge?.outcome) ?? response) : response;
-    };
-    try {
-      return await this.#waitFor((resolve, reject) => {
-        cancelFirst = this.#send(link, first.resolve, reject);
-        void outcome().then(resolve);
-        return () => {}; // both attempts are canceled below
-      });
-    } finally {
-      unsubscribe();
-      cancelFirst?.();
       hedge?.cancel();
-    }
+      cancelFirst?.();
+    };
+    const end = <T,>(settle: (value: T) => void, value: T) => {
+      cancel();
+      settle(value);
+    };
+    const responded = (response: Incoming) => {
+      if (hedge && response.error) void hedge.outcome.then((outcome) => end(resolve, outcome ?? response));
+      else end(resolve, response);
+    };
+    cancelFirst = this.#send(link, responded, (error) => end(reject, error));
+    return cancel;
   }
 
   /** A request is encoded when its turn comes, so its timeout is current, and it can be withdrawn until then. */
@@ -319,7 +319,7 @@ export class Exchange {
     // A load balancer may send several connections in a row to nodes that are stopping.
     if (kind === "free") return !exhausted || Boolean(wait) || now < (this.#firstFailureAt ??= now) + outageGrace;
     if (exhausted || now >= this.#deadline) return false;
-    if (isNodeLoss(failure) && this.#connection.retryBudget.isIsolatedLoss(link) && !this.#movedForFree) {
+    if (isNodeLoss(failure) && this.#connection.retryBudget.losses.isIsolated(link) && !this.#movedForFree) {
       this.#movedForFree = true;
       return true;
     }

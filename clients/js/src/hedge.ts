@@ -7,8 +7,8 @@ import type { Incoming } from "./protocol.js";
 
 /**
  * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
- * may only be paused, and may be the function's only provider. No error ends the other attempt. Even a function's
- * own may be due to the pause, or to a lock of that attempt.
+ * may only be paused, and may be the function's only provider. No error of the hedge ends it. Even a function's
+ * own may be due to the pause, or to a lock of the first attempt.
  */
 export class Hedge {
   /** Whether the request was written, and so may have run. */
@@ -49,8 +49,9 @@ export class Hedge {
   }
 
   #write(u: string, link: Link): void {
-    const data = link.writable && !this.#silent.recovered ? this.#tryEncode(u, link) : undefined;
-    if (data === undefined) {
+    const { retryBudget } = this.#connection;
+    const data = link.writable ? this.#tryEncode(u, link) : undefined;
+    if (data === undefined || !(retryBudget.silences.isIsolated(this.#silent) || retryBudget.withdraw())) {
       this.#outcome.resolve(undefined);
       return;
     }

@@ -65,8 +65,8 @@ export class Link {
   readonly #writer: Writer;
   readonly #pending = new Map<string, Receiver>();
   readonly #closed = new AbortController();
-  readonly #silenceListeners = new Set<() => void>();
-  #receivedAtSilence?: number; // set when the node stops responding
+  readonly #silenceListeners = new Set<(recovery: Promise<void>) => void>();
+  #recovery?: Deferred<void>; // set when the node stops responding
   #keepalive?: Keepalive;
   #verification?: Deferred<void>;
   #holds = 0;
@@ -195,15 +195,10 @@ export class Link {
     if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n, bytes: bytes || undefined }));
   }
 
-  /** Calls listener if the node stops responding. */
-  onSilence(listener: () => void): Cancel {
+  /** Calls listener if the node stops responding. Its promise resolves when anything but a close frame arrives again. */
+  onSilence(listener: (recovery: Promise<void>) => void): Cancel {
     this.#silenceListeners.add(listener);
     return () => void this.#silenceListeners.delete(listener);
-  }
-
-  /** Whether data has arrived since the node stopped responding. */
-  get recovered(): boolean {
-    return this.#received() !== this.#receivedAtSilence;
   }
 
   /** Keeps the link open even if it is retired, until release is called. */
@@ -256,6 +251,7 @@ export class Link {
   #receive(data: string | ArrayBuffer): void {
     if (this.state === "closed") return;
     this.#messagesReceived++;
+    this.#recovery?.resolve();
     this.#sentSinceReceive = 0;
     this.#responseOverdue = false;
     let message: Incoming;
@@ -303,8 +299,10 @@ export class Link {
 
   #reportSilence(): void {
     if (this.#bytesInTransit() > 0) return; // the link may only be slow, and a second transfer would make that worse
-    this.#receivedAtSilence = this.#received();
-    for (const listener of this.#silenceListeners) listener();
+    // The first bytes count, because a large message may take long to complete.
+    if (!this.#recovery) this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
+    this.#recovery = new Deferred();
+    for (const listener of this.#silenceListeners) listener(this.#recovery.promise);
     this.#silenceListeners.clear();
   }
 

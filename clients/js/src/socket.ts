@@ -14,7 +14,7 @@ export interface TCPSocket {
   readonly writableNeedDrain: boolean;
   cork(): void;
   uncork(): void;
-  on(event: "drain", listener: () => void): void;
+  on(event: "data" | "drain", listener: () => void): void;
   destroy(): void;
 }
 

@@ -1,7 +1,8 @@
-// An idempotent request on a silent link is sent again, and the first result counts.
+// An idempotent request on a silent link is sent again, until that link recovers.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe, test } from "node:test";
-import { connected, outcome, twoNodes } from "./support.mjs";
+import { connected, fakeNode, outcome, twoNodes } from "./support.mjs";
 
 /** Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes. */
 function hastenKeepalive(t) {
@@ -59,12 +60,72 @@ const scenarios = {
   },
 
   async "the function fails in the first attempt"(t) {
-    const { call, first, request, second, hedge } = await hedged(t);
+    const { call, first, request, second } = await hedged(t);
     first.fail(request, 1003, { executed: "yes", command: "f" });
-    await second.sync();
+    assert.deepEqual(await outcome(call), [1003, "yes"]);
+    assert.equal((await second.next()).role, "cancel");
+  },
+
+  async "the first bytes of a response end the hedge"(t) {
+    const { call, first, request, second } = await hedged(t);
+    first.ws.send('{"role":"rpc-response",', { fin: false });
+    assert.equal((await second.next()).role, "cancel");
+    first.ws.send(`"u":"${request.u}","r":{"f":"first"}}`);
+    assert.equal(await call, "first");
+  },
+
+  async "an error says that the canceled hedge may have run"(t) {
+    const { call, first, request } = await hedged(t);
+    first.fail(request, 1001, { executed: "no", command: "f" });
+    assert.deepEqual(await outcome(call), [1001, "maybe"]);
+  },
+
+  async "an error does not wait for the next link"(t) {
+    hastenKeepalive(t);
+    const node = await fakeNode(t);
+    const { cluster, peer } = await connected(t, [node], { connectTimeout: 2 ** 30 });
+    peer.silent = true;
+    const dialed = once(node.server.removeAllListeners("upgrade"), "upgrade");
+    const call = cluster.with({ idempotent: true }).call("f");
+    const request = await peer.next();
+    await dialed;
+    peer.fail(request, 1001, { executed: "no", command: "f" });
+    assert.deepEqual(await outcome(call), [1001, "no"]);
+  },
+
+  async "a close frame is no recovery"(t) {
+    const { call, first, second, hedge } = await hedged(t);
+    first.ws.close(1001, "");
+    await first.closed;
     await second.sync();
     second.succeed(hedge, "second");
     assert.equal(await call, "second");
+  },
+
+  async "only a repeated silence costs retries"(t) {
+    hastenKeepalive(t);
+    const node = await fakeNode(t);
+    let { cluster, peer } = await connected(t, [node]);
+    cluster = cluster.with({ idempotent: true });
+    const take = (from, count) => Promise.all(Array.from({ length: count }, () => from.next()));
+    for (const hedges of [110, 100]) {
+      peer.silent = true;
+      const calls = Promise.all(Array.from({ length: 110 }, () => cluster.call("f")));
+      const requests = await take(peer, 110);
+      const next = await node.next();
+      await take(next, hedges);
+      for (const request of requests) peer.succeed(request, "first");
+      await calls;
+      assert.deepEqual((await take(next, hedges)).map(({ role }) => role), Array(hedges).fill("cancel"));
+      peer = next;
+    }
+
+    // The silences do not make the first crash a repeated one, although the budget is now empty.
+    const call = cluster.call("f");
+    await peer.next();
+    peer.tcp.resetAndDestroy();
+    await (await node.next()).answer("moved");
+    assert.equal(await call, "moved");
   },
 
   async "the hedge outlives the first link"(t) {

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Message = dict[str, Any]
 MessageHandler = Callable[["Connection", Message | DecodeError, int], None]  # gets the size in bytes too
+SilenceHandler = Callable[["Pending", asyncio.Future[None]], None]  # the future is resolved if the node recovers
 
 CBOR_SUBPROTOCOL = "mpreg.cbor"
 
@@ -67,7 +68,7 @@ class Pending:
         self.u = u
         self.outgoing = outgoing
         self.listener = listener
-        self.on_silence: Callable[[Pending], None] | None = None  # called if the node stops responding
+        self.on_silence: SilenceHandler | None = None  # called if the node stops responding
         self.response = response
 
 
@@ -94,7 +95,7 @@ class Connection:
         self.attach = websocket.subprotocol == CBOR_SUBPROTOCOL
         self.state = State.OPEN
         self.opened_at = time.monotonic()
-        self.isolated_loss: bool | None = None  # see RetryPolicy.is_isolated_loss
+        self.isolated: dict[str, bool] = {}  # by kind of fault; see RetryPolicy.is_isolated
         self.left_at = math.inf  # when it stopped being OPEN
         self.closed: asyncio.Future[str] = self.loop.create_future()  # the reason
         self.login: Login | None = None  # set if the token can be renewed
@@ -105,7 +106,6 @@ class Connection:
         self._on_message = on_message
         self._pending: dict[str, Pending] = {}
         self._last_id = 0
-        self._reads_at_silence: int | None = None  # set when the node stops responding
         self._missed = False  # a request was given up since bytes last arrived
         self._interval = min(PROBE_INTERVAL, settings.ping_interval)
         self._idle_interval = min(IDLE_INTERVAL, settings.ping_interval)
@@ -311,14 +311,9 @@ class Connection:
                 self._report_silence()
 
     def _report_silence(self) -> None:
-        if self._reads_at_silence is not None:
+        if self._websocket.next_read is not None:
             return
-        self._reads_at_silence = self._websocket.reads
+        recovery = self._websocket.next_read = self.loop.create_future()
         for pending in self._pending.values():
             if pending.on_silence is not None:
-                pending.on_silence(pending)
-
-    @property
-    def recovered(self) -> bool:
-        """Whether bytes have arrived since the node stopped responding."""
-        return self._websocket.reads != self._reads_at_silence
+                pending.on_silence(pending, recovery)

@@ -8,9 +8,9 @@ import math
 import random
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Literal
 
-from ._connection import Connection, Message, Pending, State
+from ._connection import Connection, Message, Pending, SilenceHandler, State
 from ._errors import (
     CANCELED,
     DEADLINE_EXCEEDED,
@@ -31,7 +31,7 @@ from ._values import Encoded, encode, encode_request
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
-CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection suggests that its node keeps crashing
+CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost or silent connection suggests that its node keeps failing
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
@@ -56,7 +56,7 @@ class RetryPolicy:
         self.nodes = nodes
         self.max_attempts = max(MIN_ATTEMPTS, nodes + 1)
         self._spent = 0
-        self._lost_at: dict[str, float] = {}  # when a connection to each URL was last lost
+        self._failed_at: dict[tuple[str, str], float] = {}  # when each kind of fault last occurred at each URL
 
     def deposit(self) -> None:
         """Credits the budget for a first attempt."""
@@ -70,18 +70,19 @@ class RetryPolicy:
         self._spent += self._COST
         return True
 
-    def is_isolated_loss(self, connection: Connection) -> bool:
-        """Reports whether a lost connection is the first to its URL in a while, so that its requests move for free.
+    def is_isolated(self, fault: Literal["loss", "silence"], connection: Connection) -> bool:
+        """Reports whether a fault is the first of its kind at a URL in a while, so that requests are resent for free.
 
-        Moving them adds no load. But if a node keeps crashing, resending them all would be a retry storm.
+        All must survive a single fault. But if a node keeps failing, resending them all would be a retry storm.
         """
-        if connection.isolated_loss is None:
-            now = time.monotonic()
-            recent = {url: at for url, at in self._lost_at.items() if now - at <= CRASH_LOOP_PERIOD}
+        if fault not in connection.isolated:
+            now, key = time.monotonic(), (fault, connection.url)
+            recent = {other: at for other, at in self._failed_at.items() if now - at <= CRASH_LOOP_PERIOD}
             # A client has a connection for each event loop, and a crash ends all that were open by then.
-            connection.isolated_loss = connection.opened_at <= recent.get(connection.url, math.inf)
-            self._lost_at = {**recent, connection.url: now}
-        return connection.isolated_loss
+            connection.isolated[fault] = connection.opened_at <= recent.get(key, math.inf)
+            # A silent connection has been replaced by now, and its successor must count as opened after the fault.
+            self._failed_at = {**recent, key: now if fault == "loss" else connection.left_at}
+        return connection.isolated[fault]
 
 
 class _Retry(enum.Enum):
@@ -129,7 +130,7 @@ class Exchange:
                 raise
             renewals = connection.login.renewals if connection.login else 0
             if self._may_hedge():
-                response = await self._send_hedged(connection, source)
+                response = await self._send_hedged(connection, source, policy)
             else:
                 response = await self._send(connection)
             if not response.get("error"):
@@ -210,47 +211,51 @@ class Exchange:
         """Reports whether the request may run twice at once. Two attempts cannot share a stream."""
         return self._options.idempotent and self._window is None and self._upload is None and self.on_event is None
 
-    async def _send_hedged(self, connection: Connection, source: Pool | Pinned) -> Message:
-        """Makes one attempt, and a second on the next connection if the first goes silent.
+    async def _send_hedged(self, connection: Connection, source: Pool | Pinned, policy: RetryPolicy) -> Message:
+        """Makes one attempt, and a second on the next connection for as long as the first is silent.
 
         The first attempt goes on, because its node may only be paused, and may be the function's only provider.
-        No error ends the other attempt. Even a function's own may be due to the pause, or to a lock of that attempt.
+        No error of the hedge ends it. Even a function's own may be due to the pause, or to a lock of the first attempt.
         """
         hedge: asyncio.Task[Message | None] | None = None
 
-        def start_hedge(first: Pending) -> None:
+        def start_hedge(first: Pending, recovery: asyncio.Future[None]) -> None:
             nonlocal hedge
-            hedge = connection.loop.create_task(self._hedge(connection, first, source))
+            hedge = connection.loop.create_task(self._hedge(connection, first, source, policy))
+            # The first attempt is then ahead, and the second would only take its bandwidth and the provider's slots.
+            recovery.add_done_callback(hedge.cancel)
 
         try:
             response = await self._send(connection, start_hedge)
-            if hedge is None or not response.get("error") or (second := await hedge) is None:
+            if hedge is None or not response.get("error"):
                 return response
-            if not second.get("error"):
-                return second
-            if not self._not_started(failure := from_wire(second["error"])):
-                self._started.append(failure)
-            return response
+            await asyncio.wait([hedge])
+            return response if hedge.cancelled() else hedge.result() or response
         finally:
             if hedge is not None:
                 hedge.cancel()
 
-    async def _hedge(self, silent: Connection, first: Pending, source: Pool | Pinned) -> Message | None:
-        """Returns the response to a second attempt, or None if none was made."""
+    async def _hedge(
+        self, silent: Connection, first: Pending, source: Pool | Pinned, policy: RetryPolicy
+    ) -> Message | None:
+        """Returns the response to a second attempt, or None if it has failed or was not made."""
         try:
             if len(self._encode(first.u, silent)) > MAX_HEDGE_BYTES:  # a queued request has no size yet
                 return None
             connection = source.usable() or await source.acquire(self._deadline, False)
-            if connection is silent or silent.recovered:
+            if connection is silent or not (policy.is_isolated("silence", silent) or policy.withdraw()):
                 return None
             response = await self._send(connection)
         except Exception:  # the request was not sent, so the first attempt decides
             return None
         if not response.get("error"):
             silent.fail(first, CANCELED, "another node has responded")
-        return response
+            return response
+        if not self._not_started(failure := from_wire(response["error"])):
+            self._started.append(failure)
+        return None
 
-    async def _send(self, connection: Connection, on_silence: Callable[[Pending], None] | None = None) -> Message:
+    async def _send(self, connection: Connection, on_silence: SilenceHandler | None = None) -> Message:
         """Makes one attempt, and returns its response."""
         u = connection.next_id()
         pending = connection.request(u, lambda: self._encode(u, connection), self)
@@ -268,6 +273,8 @@ class Exchange:
             return response
         except BaseException:  # a cancellation, or a failure of _encode
             connection.fail(pending, CANCELED, "the call was canceled")
+            if pending.outgoing.written:  # the call outlives a canceled hedge, whose function may have run
+                self._started.append(Error(CANCELED, "the attempt was canceled", {"executed": "maybe"}))
             raise
         finally:
             self._attempt = None
@@ -306,7 +313,7 @@ class Exchange:
             return self._options.wait or self._attempts < policy.max_attempts
         if self._attempts >= policy.max_attempts:
             return False
-        free = _is_node_loss(failure) and policy.is_isolated_loss(connection) and not self._moved_for_free
+        free = _is_node_loss(failure) and policy.is_isolated("loss", connection) and not self._moved_for_free
         self._moved_for_free |= free
         if not free and not policy.withdraw():
             failure.details["retry_budget"] = "exhausted"

@@ -105,6 +105,7 @@ class WebSocket(asyncio.BufferedProtocol):
         self.head = Head()  # of the response to the handshake
         self.batch_writes = False
         self.reads = 0  # increases whenever bytes arrive
+        self.next_read: asyncio.Future[None] | None = None  # if set, it is resolved by any bytes but a close frame
         self.handshake: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # why it failed, or ""
         # It gets a message and its size in bytes, and must not keep a memoryview.
         self.on_message: Callable[[str | memoryview, int], None] = lambda *_: None
@@ -261,6 +262,8 @@ class WebSocket(asyncio.BufferedProtocol):
             else:
                 messages += 1
                 self.on_message(message, self._reader.message_size)
+        if self.next_read is not None and (messages or not self._ended):
+            resolve(self.next_read, None)
         if messages > 1 and self.batch_writes:
             self._batch_until = time.monotonic() + _BATCH_TIME
             self.handshake.get_loop().call_soon(self._end_batch)  # after the callers that were just woken

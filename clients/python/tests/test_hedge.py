@@ -1,11 +1,12 @@
-"""An idempotent request on a silent connection is sent again, and the first result counts."""
+"""An idempotent request on a silent connection is sent again, until that connection recovers."""
 
 import asyncio
+import threading
 from unittest import mock
 
 import mpreg
-from mpreg import _connection
-from tests.fakenode import PATIENCE, AsyncCase, echo, freezing, ignore
+from mpreg import _connection, _exchange
+from tests.fakenode import PATIENCE, TEXT, AsyncCase, echo, freezing, ignore
 
 
 class HedgeTest(AsyncCase):
@@ -26,6 +27,7 @@ class HedgeTest(AsyncCase):
         """Returns a call that two nodes have received, and for each node its peer and the request."""
         a, b = self.node(freezing), self.node(ignore)
         cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE)
+        self.addCleanup(a.awake.set)  # or the client would wait for the close handshake
         call = asyncio.create_task(cluster.options(idempotent=True, **options).call("f"))
         return call, await a.next(), await b.next()
 
@@ -55,11 +57,65 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await call, "first")
 
     async def test_function_fails_in_the_first_attempt(self):
-        call, (first, request), (second, hedge) = await self.hedged()
-        first.node.awake.set()
-        await self.reject(first, request, "yes")
-        second.respond(hedge, {"f": "second"})
-        self.assertEqual(await call, "second")
+        call, (first, request), (second, _) = await self.hedged()
+        first.fail(request, mpreg.INTERNAL, executed="yes", command="f")
+        await self.fails(call, mpreg.INTERNAL, "yes")
+        await second.node.next("cancel")
+
+    async def test_first_bytes_of_a_response_end_the_hedge(self):
+        call, (first, request), (second, _) = await self.hedged()
+        first.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
+        await second.node.next("cancel")
+        first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
+        self.assertEqual(await call, "first")
+
+    async def test_error_says_that_the_canceled_hedge_may_have_run(self):
+        call, (first, request), _ = await self.hedged()
+        first.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
+        await self.fails(call, mpreg.NOT_FOUND, "maybe")
+
+    async def test_error_does_not_wait_for_the_next_connection(self):
+        node = self.node(freezing)
+        cluster = self.cluster(node, ping_interval=0.05, ping_timeout=10 * PATIENCE, connect_timeout=10 * PATIENCE)
+        self.addCleanup(node.awake.set)
+        call = asyncio.create_task(cluster.options(idempotent=True).call("f"))
+        peer, request = await node.next()
+        while len(node.peers) < 2:  # noqa: ASYNC110 - a frozen node signals nothing
+            await asyncio.sleep(0.01)
+        peer.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
+        await self.fails(call, mpreg.NOT_FOUND, "no")
+
+    async def test_close_frame_is_no_recovery(self):
+        call, (first, _), (second, request) = await self.hedged()
+        first.close(1001, "")
+        await asyncio.sleep(0.05)  # a frozen node cannot tell when the client has read that
+        second.respond(request, {"f": "second"})
+        self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
+
+    async def test_only_a_repeated_silence_costs_retries(self):
+        node = self.node(ignore)
+        with mock.patch.object(_exchange.RetryPolicy, "_BUDGET", _exchange.RetryPolicy._COST):
+            cluster = self.cluster(node, ping_interval=0.05, ping_timeout=10 * PATIENCE).options(idempotent=True)
+            for hedges in 3, 1:
+                calls = asyncio.gather(*(cluster.call("f", i) for i in range(3)))
+                requests = [await node.next() for _ in range(3)]
+                silent, thaw = requests[0][0], threading.Event()
+                self.addCleanup(thaw.set)
+                node.on_frame = lambda peer, _, silent=silent, thaw=thaw: peer is silent and thaw.wait()
+                for _ in range(hedges):
+                    await node.next()
+                thaw.set()
+                for peer, request in requests:
+                    echo(peer, request)
+                self.assertEqual(await calls, [0, 1, 2])
+
+            # The silences do not make the first crash a repeated one, although the budget is now empty.
+            call = asyncio.create_task(cluster.call("f", 1))
+            peer, request = await node.next()
+            self.assertEqual((request["cmds"][0]["args"], len(node.received())), ([1], 3 + 3 + 3 + 1 + 1))
+            node.handler = echo
+            peer.reset()
+            self.assertEqual(await call, 1)
 
     async def test_hedge_outlives_the_first_connection(self):
         call, (first, _), (second, request) = await self.hedged()
