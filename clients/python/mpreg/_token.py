@@ -88,6 +88,7 @@ class Login:
         self.renewals = 0  # successful ones
         self._connection = connection
         self._source = source
+        self._credential = first
         self._backoff = MIN_RENEW_INTERVAL
         self._renewing: asyncio.Task[None] | None = None
         self._timer = connection.loop.call_later(first.renew_in(), self.renew)
@@ -105,11 +106,13 @@ class Login:
             credential = await fetch(self._source)
             await present(self._connection, credential)
         except Error as error:
-            delay = self._backoff = min(2 * self._backoff, RENEW_INTERVAL)
+            # The provider may be back before the current token expires, so the backoff must not outlast that token.
+            delay = self._backoff = min(2 * self._backoff, RENEW_INTERVAL, self._credential.renew_in())
             if self._connection.state is State.OPEN:
                 log.warning("cannot renew the token for %s: %s", self._connection.url, error.message)
         else:
             self.renewals += 1
+            self._credential = credential
             delay, self._backoff = credential.renew_in(), MIN_RENEW_INTERVAL
         if self._connection.state in (State.OPEN, State.DRAINING):
             self._timer = self._connection.loop.call_later(delay, self.renew)

@@ -15,7 +15,7 @@ from unittest import mock
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _addresses, _dialer, _token, _transport
+from mpreg import _addresses, _connection, _dialer, _token, _transport
 from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
@@ -187,6 +187,34 @@ class TokenTest(AsyncCase):
         while len(node.received("auth")) < 2:
             await node.next("auth")
         self.assertEqual(([m["token"] for m in node.received("auth")], len(node.peers)), (["first", "second"], 1))
+
+    async def renewals(self, lifetime, outage):
+        """Returns when a client asks for tokens until it has a third, on a clock that jumps to each renewal."""
+        now, asked = 0.0, []
+
+        def token():
+            asked.append(now)
+            if outage[0] <= now < outage[1]:
+                raise OSError("the provider is down")
+            return "t", lifetime
+
+        connection = mock.Mock(state=_connection.State.OPEN)
+        with mock.patch.multiple(_token, time=mock.Mock(time=lambda: now), present=mock.AsyncMock(), log=mock.Mock()):
+            login = _token.Login(connection, token, await _token.fetch(token))
+            while login.renewals < 2:
+                now += connection.loop.call_later.call_args.args[0]
+                await login._renew()
+        return asked
+
+    async def test_backoff_does_not_outlast_the_token(self):
+        self.assertEqual(await self.renewals(60, (0, 0)), [0, 30, 60])
+        self.assertEqual(await self.renewals(60, (30, 32)), [0, 30, 31, 33, 63])
+        self.assertLess((await self.renewals(60, (30, 59)))[-2], 60)
+        self.assertLess((await self.renewals(60, (60, 89)))[-1], 90)  # of a renewed token
+
+    async def test_backoff_grows_again_after_the_expiry(self):
+        *_, earlier, later, _ = await self.renewals(60, (30, 300))
+        self.assertEqual(later - earlier, _token.RENEW_INTERVAL)
 
     async def test_expiry_of_a_jwt(self):
         expiry = int(time.time()) + 1000
