@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import dis
 import enum
 import functools
 import importlib
+import itertools
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
@@ -274,8 +276,17 @@ def _writes_hex(node: Node, text: str) -> bool:
 
 
 def _reads_mode(node: Node) -> bool:
-    code = getattr(node.get("serialization", {}).get("function"), "__code__", None)
-    return code is not None and not {"mode", "mode_is_json"}.isdisjoint(code.co_names)
+    serializer = node.get("serialization", {})
+    code = getattr(serializer.get("function"), "__code__", None)
+    if code is None or not serializer.get("info_arg") or {"mode", "mode_is_json"}.isdisjoint(code.co_names):
+        return False
+    # The name is that of a field if info is used only for other attributes. If it is passed on, a helper may mask.
+    position = 1 + serializer.get("is_field_serializer", False) + (serializer["type"] == "function-wrap")
+    info = set(code.co_varnames[position : code.co_argcount])  # empty for *args
+    steps = ((load.argrepr.split(", "), use) for load, use in itertools.pairwise(dis.get_instructions(code)))
+    # One instruction may load two variables, and the next one then applies to the second.
+    uses = (use.argval if use.opname == "LOAD_ATTR" and v[-1] in info else None for v, use in steps if info & set(v))
+    return not info or not {None, "mode", "mode_is_json"}.isdisjoint(uses)
 
 
 def _is_class(node: Node) -> bool:

@@ -17,6 +17,12 @@ IMAGE = b"\xff\xfe"
 SENT = {"json": "//4=", "cbor": IMAGE}
 
 
+def picture(serializer):
+    """Returns a model with a field named mode. Its class is named for the serializer, as a name gets one warning."""
+    members = {"__annotations__": {"mode": str, "image": bytes}, "write": model_serializer(mode="wrap")(serializer)}
+    return type(serializer.__name__, (BaseModel,), members)(mode="RGB", image=IMAGE)
+
+
 @needs_pydantic_2
 @unittest.skipIf((2, 11) <= PYDANTIC < (2, 13), "pydantic always reuses the serializer of a class")
 class MaskBesideBytesTest(unittest.TestCase):
@@ -46,6 +52,37 @@ class MaskBesideBytesTest(unittest.TestCase):
 
         with self.assertLogs("mpreg"):
             self.assertEqual(sent(Scan(image=IMAGE)), {"image": SENT["json"], "size": len(IMAGE)})
+
+    def test_field_named_mode_is_not_the_mode(self):
+        def without_info(self, default):
+            return {"size": len(default(self)["image"]), "mode": self.mode}
+
+        def unused_info(self, default, info):
+            return {"size": len(default(self)["image"]), "mode": self.mode}
+
+        def other_attribute(self, default, ctx):
+            return {"size": len(default(self)["image"]), "mode": self.mode if ctx.by_alias else None}
+
+        for serializer in without_info, unused_info, other_attribute:
+            with self.subTest(serializer.__name__), self.assertLogs("mpreg"):
+                self.assertEqual(sent(picture(serializer)), {"size": len(IMAGE), "mode": "RGB"})
+
+    def test_mask_applies_beside_a_field_named_mode(self):
+        def mask(info, text):
+            return "****" if info.mode == "json" else text
+
+        def directly(self, default, info):
+            return default(self) | {"mode": "****" if info.mode_is_json() else self.mode}
+
+        def in_a_helper(self, default, info):
+            return default(self) | {"mode": mask(info, self.mode)}
+
+        def in_a_closure(self, default, info):
+            return default(self) | {"mode": next(mask(info, text) for text in [self.mode])}
+
+        for serializer in directly, in_a_helper, in_a_closure:
+            with self.subTest(serializer.__name__):
+                self.assertEqual(sent(picture(serializer)), {"mode": "****", "image": SENT["json"]})
 
     def test_parts_of_one_field(self):
         record = dataclasses.make_dataclass("Record", [("card", Masked), ("image", bytes)])
@@ -81,3 +118,44 @@ class MaskBesideBytesTest(unittest.TestCase):
     def test_iterator_fails_instead_of_losing_its_items(self):
         model = model_of(tuple[Masked, Iterable[int], bytes])
         self.assertRaises(ValueError, sent, model(f=("1234", [1, 2], IMAGE)))
+
+
+@needs_pydantic_2
+class OverriddenDumpTest(unittest.TestCase):
+    def receipt(self, name, change):
+        def model_dump(self, **options):
+            return change(BaseModel.model_dump(self, **options))
+
+        card = model_of(Masked)
+        members = {"__annotations__": {"card": card, "cents": int}, "model_dump": model_dump}
+        return type(name, (BaseModel,), members)(card=card(f="1234"), cents=5)
+
+    def test_moved_field_gets_one_warning(self):
+        for name, change in (
+            ("Envelope", lambda fields: {"data": fields}),
+            ("Renamed", lambda fields: {"number": fields["card"]["f"]}),
+            ("Listed", lambda fields: list(fields.values())),
+        ):
+            receipt = self.receipt(name, change)
+            with self.assertLogs("mpreg") as logs:
+                self.assertEqual([sent(receipt), sent(receipt)], [receipt.model_dump()] * 2)
+            self.assertEqual([f"{name}.model_dump" in line and "1234" not in line for line in logs.output], [True])
+
+    def test_other_changes_get_none(self):
+        for change, want in (
+            (lambda fields: fields | {"tags": [1]}, {"card": {"f": "****"}, "cents": 5, "tags": [1]}),
+            (lambda fields: {"data": fields["cents"]}, {"data": 5}),
+            (lambda fields: {"data": fields | {"card": "hidden"}}, {"data": {"card": "hidden", "cents": 5}}),
+        ):
+            with self.assertNoLogs("mpreg"):
+                self.assertEqual(sent(self.receipt("Harmless", change)), want)
+
+    def test_envelope_of_a_serializer_keeps_the_mask(self):
+        class Receipt(BaseModel):
+            card: model_of(Masked)
+
+            @model_serializer(mode="wrap")
+            def envelope(self, default):
+                return {"data": default(self)}
+
+        self.assertEqual(sent(Receipt(card={"f": "1234"})), {"data": {"card": {"f": "****"}}})
