@@ -195,7 +195,7 @@ export class Link {
     if (this.#pending.has(u)) this.send(JSON.stringify({ role: "ack", u, n, bytes: bytes || undefined }));
   }
 
-  /** Calls listener if the node stops responding. Its promise resolves when anything but a close frame arrives again. */
+  /** Calls listener whenever the node stops responding. Its promise resolves when anything but a close frame arrives again. */
   onSilence(listener: (recovery: Promise<void>) => void): Cancel {
     this.#silenceListeners.add(listener);
     return () => void this.#silenceListeners.delete(listener);
@@ -303,7 +303,6 @@ export class Link {
     if (!this.#recovery) this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
     this.#recovery = new Deferred();
     for (const listener of this.#silenceListeners) listener(this.#recovery.promise);
-    this.#silenceListeners.clear();
   }
 
   #bytesInTransit(): number {

@@ -74,6 +74,14 @@ const scenarios = {
     assert.equal(await call, "first");
   },
 
+  async "a call is hedged again if the recovery does not last"(t) {
+    const { call, first, request, second } = await hedged(t);
+    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    assert.equal((await second.next()).role, "cancel");
+    second.succeed(await second.next(), "second");
+    assert.equal(await call, "second");
+  },
+
   async "an error says that the canceled hedge may have run"(t) {
     const { call, first, request } = await hedged(t);
     first.fail(request, 1001, { executed: "no", command: "f" });

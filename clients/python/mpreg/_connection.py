@@ -311,8 +311,8 @@ class Connection:
                 self._report_silence()
 
     def _report_silence(self) -> None:
-        if self._websocket.next_read is not None:
-            return
+        if self._websocket.next_read is not None and not self._websocket.next_read.done():
+            return  # still the same silence
         recovery = self._websocket.next_read = self.loop.create_future()
         for pending in self._pending.values():
             if pending.on_silence is not None:

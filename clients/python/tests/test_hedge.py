@@ -69,6 +69,14 @@ class HedgeTest(AsyncCase):
         first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
         self.assertEqual(await call, "first")
 
+    async def test_call_is_hedged_again_if_the_recovery_does_not_last(self):
+        call, (first, _), (second, _) = await self.hedged()
+        first.respond({"u": "of an earlier call"}, {})
+        await second.node.next("cancel")
+        _, again = await second.node.next()
+        second.respond(again, {"f": "second"})
+        self.assertEqual(await call, "second")
+
     async def test_error_says_that_the_canceled_hedge_may_have_run(self):
         call, (first, request), _ = await self.hedged()
         first.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
