@@ -30,15 +30,16 @@ type seedSample struct {
 	awaitedUntil time.Duration // until when the first dials of deferred seeds count as imminent
 }
 
-// deferSeeds defers all but a random sample of the seeds that were just added, if they are many.
+// deferSeeds defers all but a random sample of the seeds that were just added, if they are many. With more than
+// maxMeshSize seeds, the node also pulls metadata from any peer at first, because it has no ring neighbors yet.
 func (m *Machine) deferSeeds(added []*seed) {
 	added = slices.DeleteFunc(added, func(s *seed) bool { return !m.unexplored(s) })
-	if len(added) <= maxSeedsAtOnce || !m.eager() || m.sample.disabled {
+	if len(added) <= maxMeshSize || !m.eager() || m.sample.disabled {
 		return
 	}
-	m.sample = seedSample{open: true, started: m.now, pullsUntil: m.now + firstContactTimeout}
+	m.sample = seedSample{open: len(added) > maxSeedsAtOnce, started: m.now, pullsUntil: m.now + firstContactTimeout}
 	for _, i := range m.rand.Perm(len(added))[seedSampleSize:] {
-		added[i].deferred = true
+		added[i].deferred = m.sample.open
 	}
 }
 

@@ -81,7 +81,7 @@ func (m *Machine) startPull(r *record, from *link) {
 	case r.pull.state != pullNone:
 	case from.wantedLocally || from.wantedByPeer || from.id == r.id:
 		m.sendPull(r, from, true)
-	case m.now < m.sample.pullsUntil: // a random sample of many seeds spreads the load by itself
+	case m.now < m.sample.pullsUntil: // a node with many seeds hears first from a random one, which spreads the load
 		m.sendPull(r, from, true)
 	default: // a peer that is only a seed would serve every joining node
 		m.queuePull(r)
