@@ -27,9 +27,21 @@ var (
 	overload    = flag.Int("limit.times", 2, "how many times its memory the node is sent")
 )
 
-const exportSize = 4 << 20
+const (
+	exportSize = 4 << 20
+	itemSize   = 1 << 20
+)
+
+// fittingCalls returns the MaxConcurrent that the deployment guide advises for results or items of one size.
+func fittingCalls(limitMiB, size int) int {
+	const unavailableMiB = 130 // under a ulimit
+	return (limitMiB - unavailableMiB) << 20 / (4 * size)
+}
 
 // serveLimited runs a node with default settings. Its function "hold" returns once "release" has been called.
+//
+// A node cannot survive functions that allocate too much at the same moment, as they do on a busy machine. So each function
+// either has the advised MaxConcurrent, or returns stored data, of which only the node makes copies.
 func serveLimited() error {
 	s, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithLogger(testkit.Quiet))
 	if err != nil {
@@ -50,20 +62,30 @@ func serveLimited() error {
 		<-released
 		return strings.IndexByte(text, 'x')
 	}
+	mib, err := strconv.Atoi(os.Args[1])
+	if err != nil {
+		return err
+	}
+	limited := func(fn any, calls int) any {
+		return mpreg.Func(fn, mpreg.MaxConcurrent(max(calls, 1)), mpreg.MaxQueued(1<<20))
+	}
 	export := func(size int) string { return strings.Repeat("x", size) }
 	s.MustRegister("hold", hold)
-	s.MustRegister("export", export)
+	s.MustRegister("export", limited(export, fittingCalls(mib, exportSize)/5)) // as advised for callers that stop reading
 	stored := export(exportSize)
 	s.MustRegister("export later", func(int) string { return stored[hold("x"):] })
-	s.MustRegister("feed", feed)
+	s.MustRegister("feed", feedOf(func(size int) string { return stored[:size] }))
+	s.MustRegister("limited feed", limited(feedOf(export), fittingCalls(mib, itemSize)))
 	return serveUntilSignal(s)
 }
 
-// feed streams new items of one size without end, unless that size is 0.
-func feed(size int) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
-		for more := size > 0; more; {
-			more = yield(strings.Repeat("x", size), nil)
+// feedOf returns a function that streams items of one size without end, unless that size is 0.
+func feedOf(item func(size int) string) any {
+	return func(size int) iter.Seq2[string, error] {
+		return func(yield func(string, error) bool) {
+			for more := size > 0; more; {
+				more = yield(item(size), nil)
+			}
 		}
 	}
 }
@@ -82,7 +104,7 @@ func startLimited(t *testing.T) *limitedNode {
 	if *softPercent > 0 {
 		t.Setenv("GOMEMLIMIT", fmt.Sprint(*limitMiB**softPercent/100, "MiB"))
 	}
-	n := &limitedNode{process: startCommand(t, "node", "limited", limitedCommand(t, *limitMiB))}
+	n := &limitedNode{process: startCommand(t, "node", "limited", limitedCommand(t, *limitMiB, strconv.Itoa(*limitMiB)))}
 	n.network = &network{url: n.line(), connect: new(net.Dialer).DialContext, closed: t.Context(), outcome: n.record}
 	t.Cleanup(n.callers.Wait)
 	return n
@@ -98,7 +120,7 @@ func (n *limitedNode) addProvider() {
 	s, err := mpreg.NewServer(mpreg.Config{Peers: []string{n.url}}, mpreg.WithListener(listener), mpreg.WithLogger(testkit.Quiet))
 	testkit.Must(n.t, err)
 	stored := strings.Repeat("x", exportSize)
-	s.MustRegister("remote feed", feed)
+	s.MustRegister("remote feed", feedOf(func(size int) string { return stored[:size] }))
 	s.MustRegister("remote export", func(size int) string {
 		testkit.Delay(500 * time.Millisecond) // so that the relay has forwarded all calls before it learns their size
 		return stored[:size]
@@ -239,18 +261,22 @@ func TestPausedStreamsFitAHardLimit(t *testing.T) {
 	for name, test := range map[string]struct {
 		function string
 		itemSize int
+		streams  int
+		pause    time.Duration
+		fits     bool
 	}{
-		"local":                {"feed", 1 << 20},
-		"relayed":              {"remote feed", 1 << 20},
-		"relayed, small items": {"remote feed", 16 << 10},
+		"local":                {"feed", itemSize, *limitMiB, 6 * time.Second, false},
+		"local, MaxConcurrent": {"limited feed", itemSize, 2 * fittingCalls(*limitMiB, itemSize), 2 * time.Second, true},
+		"relayed":              {"remote feed", itemSize, *limitMiB, 8 * time.Second, false},
+		"relayed, small items": {"remote feed", 16 << 10, *limitMiB, 8 * time.Second, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := startLimited(t)
 			n.addProvider()
 			client := mpreg.NewClient(n.url, mpreg.WithLogger(testkit.Quiet), mpreg.WithoutDiscovery(), mpreg.WithCodec(codec.CBOR{}))
 			defer client.Close()
-			resume := time.Now().Add(8 * time.Second)
-			for range *limitMiB {
+			resume := time.Now().Add(test.pause)
+			for range test.streams {
 				n.sent.Add(1)
 				n.callers.Go(func() {
 					var err error
@@ -267,6 +293,9 @@ func TestPausedStreamsFitAHardLimit(t *testing.T) {
 			n.finish()
 			if n.served.Load() == 0 {
 				t.Error("all streams were rejected, want only the excess")
+			}
+			if test.fits && n.rejected.Load() > 0 {
+				t.Errorf("%d streams were rejected, want none", n.rejected.Load())
 			}
 		})
 	}
