@@ -20,6 +20,7 @@ type account struct {
 	key        accountKey
 	forecast   forecast
 	charged    int64 // the bytes that this account has added to quota.results
+	inGraph    bool  // some call has been a command of a call graph
 
 	waiting list.List     // the *Reservations that wait for budget, oldest first
 	queued  *list.Element // the account's element in resultBudget.waiting; nil unless a call waits
@@ -120,8 +121,11 @@ func (a *account) limit() int64 {
 
 // clientHasBudget reports whether the client's unread results and n running calls leave budget for another call. The
 // new call's own result need not fit, or a result larger than the budget would wait forever.
+//
+// Graphs may use what [Quota.holdBack] withholds, because a command that waits keeps its inputs in memory.
 func (a *account) clientHasBudget(n int64) bool {
-	return a.forecast.size == 0 || a.quota.unread.Load()+n*a.forecast.size < a.limit()
+	free := a.limit() - a.quota.unread.Load() - n*a.forecast.size
+	return a.forecast.size == 0 || free > 0 && (free > a.quota.withheld.Load() || a.inGraph || a.forecast.elapsed > maxHeldCall)
 }
 
 // hasBudget reports whether another call may have a reservation. Reservations can last for minutes, so an account must

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/observe"
@@ -159,14 +160,6 @@ func (c *Controller) checkArrival(quota *Quota, received, more int64) *rpcerr.Er
 	return memoryError("in_flight_bytes", c.bytes.Load(), rpcerr.ExecutedNo)
 }
 
-// beforeRelease may measure the memory before a request of size bytes ends. The gauge must see the latest collection while
-// the request still counts, or it would take what survived for the host's own data. The caller does not hold mu.
-func (c *Controller) beforeRelease(size int64) {
-	if c.hard != nil {
-		c.hard.gauge.Read(c.footprint(), requestOverhead+size)
-	}
-}
-
 // CheckLink returns an error if the process has no memory for a client's connection besides the open ones. The caller
 // must hold no lock.
 func (c *Controller) CheckLink(open int) *rpcerr.Error {
@@ -176,7 +169,7 @@ func (c *Controller) CheckLink(open int) *rpcerr.Error {
 	if ok, _ := c.fits(claim{size: requestOverhead, held: int64(open) * requestOverhead}); ok {
 		return nil
 	}
-	return c.report(memoryError("links", int64(open), rpcerr.ExecutedNo))
+	return c.report(memoryError("links", int64(open), rpcerr.ExecutedNo), nil)
 }
 
 // MayKeepLeases reports whether intermediate results of size bytes in total may be in memory. They can go to disk
@@ -202,18 +195,17 @@ func (c *Controller) mayAddOptional(size int64) bool {
 // the node holds in the unit of that limit, and so the most that fits now.
 func memoryError(limit string, held int64, executed rpcerr.Executed) *rpcerr.Error {
 	message := "the node's process is too near its memory limit for more work; retry later, or give it more memory"
-	if executed == rpcerr.ExecutedYes {
-		message = "the function has run, but the node's process is too near its memory limit to send the result; " +
-			"set or lower the function's MaxConcurrent, or give the process more memory"
+	if executed == rpcerr.ExecutedYes { // MaxConcurrent is no general remedy, because it does not limit unread results
+		message = "the function has run, but the node's process is too near its memory limit to send the result; make fewer calls at a time, or give it more memory"
 	}
 	e := rpcerr.LimitError(limit, max(held, 1), executed, "%s", message)
 	e.Details[rpcerr.DetailReason] = rpcerr.ReasonMemory
 	return e
 }
 
-// report tells the operator about a rejection if that is for lack of memory, and returns it. The caller must hold no lock,
-// because report logs.
-func (c *Controller) report(e *rpcerr.Error) *rpcerr.Error {
+// report tells the operator about a rejection if that is for lack of memory, and returns it. quota is that of the rejected
+// client, or nil. The caller must hold no lock, because report logs.
+func (c *Controller) report(e *rpcerr.Error, quota *Quota) *rpcerr.Error {
 	if !e.LacksMemory() {
 		return e
 	}
@@ -225,6 +217,9 @@ func (c *Controller) report(e *rpcerr.Error) *rpcerr.Error {
 	}
 	footprint := c.footprint()
 	r := c.hard.gauge.Read(footprint, 0)
+	if quota != nil && c.limitsBytes() && quota.holdBack(r) {
+		time.AfterFunc(time.Second, func() { c.restoreBudget(quota) })
+	}
 	cause := fmt.Sprintf("calls take about %d MiB, and their copies and a margin must fit the %d MiB that are free below the limit of %d MiB",
 		footprint>>20, max(r.Free, 0)>>20, r.Limit>>20)
 	c.node.Refusals.Add(observe.Refusal{Reason: rpcerr.ReasonMemory, Cause: cause, Host: "a caller", OwnFault: true})

@@ -14,7 +14,7 @@ const maxCopyWait = 5 * time.Second
 // BeginCopy is like CheckValue for a value that will be encoded or decoded. If garbage or other copies are in the way,
 // BeginCopy calls beforeWait and waits for them. Unless it fails, the caller must call EndCopy afterwards.
 func (c *Controller) BeginCopy(v Value, beforeWait func()) error {
-	if !c.limitsValue(v.Size) {
+	if !c.LimitsValue(v.Size) {
 		return nil
 	}
 	r, err := c.checkRunning(v)
@@ -73,7 +73,7 @@ func (c *Controller) awaitCopy(v Value) (memlimit.Reading, error) {
 
 // EndCopy undoes BeginCopy.
 func (c *Controller) EndCopy(size int64) {
-	if c.limitsValue(size) {
+	if c.LimitsValue(size) {
 		c.hard.copying.Add(-size)
 		c.hard.wakeCopy()
 	}

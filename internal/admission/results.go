@@ -34,6 +34,8 @@ type Payer struct {
 	Quota  *Quota
 	Caller CallerKey // tells apart the senders that share Quota; may be 0
 	Depth  int       // the nesting depth of the request, if Quota is the result of [Controller.GraphQuota]
+
+	InGraph bool // the call is a command of a call graph
 }
 
 func (p Payer) accountFor(function functionKey) accountKey {
@@ -87,6 +89,7 @@ func (c *Controller) reserve(payer Payer, key functionKey, queue bool) (r *Reser
 	defer c.results.mu.Unlock()
 	a := c.accountOf(payer.Quota, payer.accountFor(key))
 	defer a.reconcile()
+	a.inGraph = a.inGraph || payer.InGraph
 	if a.forecast.size == 0 {
 		return nil, true
 	}
@@ -261,7 +264,7 @@ func (c *Controller) AddUnread(quota *Quota, size int64) {
 		c.hard.unread.Add(size)
 	}
 	c.addResults(quota, size)
-	if size < 0 {
+	if size <= 0 {
 		c.grantWaiting()
 	}
 }
