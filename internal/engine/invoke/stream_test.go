@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/config"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -34,7 +35,7 @@ type streamCall struct {
 // newStreamCall returns a call that fails with rejection after limit items; -1 means no limit.
 func newStreamCall(ctx context.Context, limit int, rejection error) *streamCall {
 	node := &nodestate.State{Config: config.Config{MaxMessageBytes: 1000}}
-	j := &job.Job{Codec: codec.JSON{}, Env: &job.Env{Node: node}, Origin: job.OwnOrigin(), Request: new(wire.Request)}
+	j := &job.Job{Codec: codec.JSON{}, Env: &job.Env{Node: node, Admission: admission.New(node)}, Origin: job.OwnOrigin(), Request: new(wire.Request)}
 	s := &streamCall{Call: newCall(ctx, j)}
 	s.sendItem = func(_ context.Context, v codec.Value) error {
 		if len(s.got) == limit {
