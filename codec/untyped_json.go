@@ -1,7 +1,6 @@
 package codec
 
 import (
-	"encoding/json"
 	"errors"
 	"reflect"
 
@@ -89,10 +88,9 @@ func (p *jsonParser) parseForTranscoding() (any, error) {
 
 // jsonParser decodes any trees.
 type jsonParser struct {
-	data     []byte
-	exact    bool  // a number that a float64 would round is an error
-	verbatim bool  // a number becomes a json.Number, and an object an orderedObject
-	err      error // the error of a value that is well-formed but can't be decoded
+	data  []byte
+	exact bool  // a number that a float64 would round is an error
+	err   error // the error of a value that is well-formed but can't be decoded
 }
 
 // value decodes the value at i. It also returns the index after the value, or -1.
@@ -108,9 +106,6 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 		}
 		return jsontext.Unquote(p.data[i:end]), end
 	case '{':
-		if p.verbatim {
-			return p.orderedObject(i, depthLeft)
-		}
 		m := make(map[string]any)
 		end := jsontext.WalkObject(p.data, i, depthLeft, func(key []byte, i int) int {
 			x, end := p.value(i, depthLeft-1)
@@ -133,17 +128,9 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 	case 'n':
 		return nil, jsontext.SkipWord(p.data, i, "null")
 	}
-	return p.number(i)
-}
-
-// number is like value, for a number.
-func (p *jsonParser) number(i int) (any, int) {
 	end := jsontext.SkipNumber(p.data, i)
 	if end < 0 {
 		return nil, -1
-	}
-	if p.verbatim && !p.exact {
-		return json.Number(p.data[i:end]), end
 	}
 	x, err := parseNumber(p.data[i:end])
 	if f, ok := x.(float64); ok && p.exact {
@@ -152,9 +139,6 @@ func (p *jsonParser) number(i int) (any, int) {
 	if err != nil {
 		p.err = err
 		return nil, -1
-	}
-	if p.verbatim {
-		return json.Number(p.data[i:end]), end
 	}
 	return x, end
 }

@@ -2,8 +2,10 @@ package wire_test
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
@@ -71,6 +73,36 @@ func TestPromoteListRejectsRoundedNumbers(t *testing.T) {
 		}
 		if list := "[7," + text + "]"; ok && got.String() != list {
 			t.Errorf("got %s, want %s", got, list)
+		}
+	}
+}
+
+func TestConvertKeepsTheLastValueOfARepeatedKey(t *testing.T) {
+	const text, want = `{"b":1,"a":{"x":1,"\u0078":[2.50]},"b":{"c":"long enough to move"},"c":3}`, `{"b":{"c":"long enough to move"},"a":{"x":[2.50]},"c":3}`
+	if got := convertToCBOR(t, text).String(); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// The head of a list or an object grows with its length, which is known only at its end.
+func TestConvertHandlesLongContainers(t *testing.T) {
+	for _, n := range []int{23, 24, 256} {
+		members := make([]string, n)
+		for i := range members {
+			members[i] = fmt.Sprintf(`"%d":[%s-1.50]`, n-i, strings.Repeat("true,", n-1))
+		}
+		text := "{" + strings.Join(members, ",") + "}"
+		if got, err := convertToCBOR(t, text).In(codec.JSON{}); err != nil || string(got.Bytes()) != text {
+			t.Errorf("length %d: got %s and error %v, want %.50s...", n, got, err, text)
+		}
+	}
+}
+
+func TestConvertRejectsInvalidJSON(t *testing.T) {
+	tooDeep := strings.Repeat("[", codec.MaxDepth+1) + strings.Repeat("]", codec.MaxDepth+1)
+	for _, text := range []string{"", "[1,", `{"a":1,"a":}`, "1 2", "-", "01", "tru", `["\ud800"]`, "\"\xff\"", `{"a":[1e999]}`, tooDeep} {
+		if got, err := wire.Convert(codec.Raw(codec.JSON{}, []byte(text)), codec.CBOR{}, math.MaxInt); err == nil {
+			t.Errorf("%.20q: got %x, want an error", text, got.Bytes())
 		}
 	}
 }

@@ -40,7 +40,7 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	_, _, i := cborhead.Read(data, 0)
 	_, count, i := cborhead.Read(data, i)
 	major, n, i := cborhead.Read(data, i)
-	mantissa, size := readInteger(data, i)
+	text, size = readInteger(data, i)
 	if size < 0 || count != 2 || major > cborhead.NegInt || n > math.MaxInt32 {
 		return "", 0, errDecimal
 	}
@@ -48,7 +48,6 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	if major == cborhead.NegInt {
 		exponent = ^exponent
 	}
-	text = mantissa.String()
 	digits := strings.TrimPrefix(text, "-")
 	sign := text[:len(text)-len(digits)]
 	maxZeros := int64(maxLeadingZeros)
@@ -67,26 +66,27 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	}
 }
 
-// readInteger reads the integer or bignum at i. next is as for head.
-func readInteger(data []byte, i int) (x *big.Int, next int) {
+// readInteger returns the integer or bignum at i as text. next is as for head.
+func readInteger(data []byte, i int) (text string, next int) {
 	major, n, next := cborhead.Read(data, i)
-	x = new(big.Int).SetUint64(n)
-	negative := major == cborhead.NegInt
+	if major == cborhead.Uint { // the usual case needs no big.Int
+		return strconv.FormatUint(n, 10), next
+	}
+	x := new(big.Int).SetUint64(n)
 	switch {
 	case major == cborhead.Tag && (n == tagPosBignum || n == tagNegBignum):
 		var content []byte
 		if content, next = byteString(data, next); len(content) > maxMantissa {
-			return nil, -1
+			return "", -1
 		}
 		x.SetBytes(content)
-		negative = n == tagNegBignum
-	case major > cborhead.NegInt:
-		return nil, -1
+	case major != cborhead.NegInt:
+		return "", -1
 	}
-	if negative {
+	if major == cborhead.NegInt || n == tagNegBignum {
 		x.Not(x)
 	}
-	return x, next
+	return x.String(), next
 }
 
 // appendDecimal appends a result of ReadDecimal as an integer or a float. If a float would print as
