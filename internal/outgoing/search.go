@@ -15,7 +15,8 @@ type part struct {
 	traits *traits.Type
 	depth  int
 
-	inField bool // The part is, or is within, a field of a struct.
+	inField   bool // The part is, or is within, a field of a struct.
+	omitsZero bool // The part is a field that is not sent if it is zero.
 }
 
 // partOf returns v as the part at which a search starts.
@@ -49,31 +50,31 @@ func (p part) find(wanted traits.Set, visit func(part) step) (path string, found
 	if next := visit(p); next != descend {
 		return "", next == stop
 	}
-	findIn := func(inner reflect.Value, t *traits.Type) (string, bool) {
-		return part{inner, t, p.depth + 1, p.inField || v.Kind() == reflect.Struct}.find(wanted, visit)
+	findIn := func(inner reflect.Value, t *traits.Type, omitsZero bool) (string, bool) {
+		return part{inner, t, p.depth + 1, p.inField || v.Kind() == reflect.Struct, omitsZero}.find(wanted, visit)
 	}
 	switch elem := p.traits.Elem; {
 	case v.Kind() == reflect.Interface && !v.IsNil():
-		return findIn(v.Elem(), traits.Of(v.Elem().Type()))
+		return findIn(v.Elem(), traits.Of(v.Elem().Type()), false)
 	case v.Kind() == reflect.Struct:
 		for _, f := range p.traits.Fields {
 			field, _ := v.FieldByIndexErr(f.Index) // invalid behind a nil embedded pointer
-			if path, found := findIn(field, f.Traits); found {
+			if path, found := findIn(field, f.Traits, f.OmitsZero); found {
 				return "." + f.Name + path, true
 			}
 		}
 	case elem == nil:
 	case v.Kind() == reflect.Pointer:
-		return findIn(v.Elem(), elem)
+		return findIn(v.Elem(), elem, false)
 	case v.Kind() == reflect.Map:
 		for entries := v.MapRange(); entries.Next(); {
-			if path, found := findIn(entries.Value(), elem); found {
+			if path, found := findIn(entries.Value(), elem, false); found {
 				return fmt.Sprintf("[%v]%s", entries.Key(), path), true
 			}
 		}
 	default:
 		for i := range v.Len() {
-			if path, found := findIn(v.Index(i), elem); found {
+			if path, found := findIn(v.Index(i), elem, false); found {
 				return "[" + strconv.Itoa(i) + "]" + path, true
 			}
 		}
