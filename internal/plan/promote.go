@@ -19,7 +19,7 @@ func (p *Plan) KeepCBOR() { p.keepCBOR = true }
 // fails with [wire.ErrTooLarge] if converting them to JSON would exceed limit bytes.
 func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec.Value, error) {
 	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
-		if v, ok := wire.PromoteList(values); ok {
+		if v, ok := wire.PromoteWhole(values); ok {
 			return v, nil
 		}
 	}

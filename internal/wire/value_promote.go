@@ -74,18 +74,14 @@ func (p *promoter) value(i, left int) int {
 
 // append converts a whole JSON value, and reports whether it could.
 func (p *promoter) append(text []byte) bool {
-	v, ok := promoteWhole(codec.Raw(codec.JSON{}, text))
+	v, ok := PromoteWhole(codec.Raw(codec.JSON{}, text))
 	p.out = append(p.out, v.Bytes()...)
 	return ok
 }
 
-// PromoteList returns a CBOR list of values, of which it converts those in JSON as [Promote] does. It reports false if
-// CBOR cannot hold one of them.
-func PromoteList(values []codec.Value) (codec.Value, bool) { return promoteWhole(values) }
-
-// promoteWhole returns the verbatim form of x in CBOR. It reports false if x has JSON with a number that a float64 would
+// PromoteWhole returns the verbatim form of x in CBOR. It reports false if x has JSON with a number that a float64 would
 // round. The verbatim form could hold that number, but workers get it as a float.
-func promoteWhole(x any) (codec.Value, bool) {
+func PromoteWhole(x any) (codec.Value, bool) {
 	v, err := codec.Encode(codec.CBOR{}, cborext.Verbatim{Value: x, FitFloats: true})
 	return v, err == nil
 }

@@ -56,7 +56,7 @@ func TestPromoteKeepsDigits(t *testing.T) {
 	}
 }
 
-func TestPromoteListRejectsRoundedNumbers(t *testing.T) {
+func TestPromoteWholeRejectsRoundedNumbers(t *testing.T) {
 	inCBOR, err := codec.Encode(codec.CBOR{}, 7)
 	testkit.Must(t, err)
 	for text, want := range map[string]bool{
@@ -67,7 +67,7 @@ func TestPromoteListRejectsRoundedNumbers(t *testing.T) {
 		`{"a":1.123456789012345678,"a":1}`: false,
 		`1e999`:                            false,
 	} {
-		got, ok := wire.PromoteList([]codec.Value{inCBOR, codec.Raw(codec.JSON{}, []byte(text))})
+		got, ok := wire.PromoteWhole([]codec.Value{inCBOR, codec.Raw(codec.JSON{}, []byte(text))})
 		if ok != want {
 			t.Errorf("%s: got ok = %t, want %t", text, ok, want)
 		}
