@@ -7,11 +7,13 @@ import (
 	"net/netip"
 	"reflect"
 	"regexp"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/outgoing"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/specimen"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -58,6 +60,35 @@ func TestDiffersInJSONAgreesWithDecoding(t *testing.T) {
 		got, want := outgoing.DiffersInJSON(x), !reflect.DeepEqual(fromJSON, fromCBOR)
 		if got != want && !(got && omittedButNotZero.MatchString(name)) {
 			t.Errorf("%s: got %t for %v in JSON and %v in CBOR", name, got, fromJSON, fromCBOR)
+		}
+	}
+}
+
+// A literal is judged without decoding it, so it costs little more than an argument, in whichever codec it ends up.
+func TestLiteralWithPricesTakesFewAllocations(t *testing.T) {
+	type line struct {
+		Price  rawText
+		Weight float64
+		Scan   []byte
+	}
+	const lines = 100
+	for name, test := range map[string]struct {
+		line     line
+		maxExtra float64 // allocations for each line
+	}{
+		"in JSON":              {line{"12.50", 1.5, nil}, 0.5},
+		"beside a whole float": {line{"12.50", 2, nil}, 3},
+		"beside bytes":         {line{"12.50", 1.5, []byte{1}}, 3},
+	} {
+		value := slices.Repeat([]line{test.line}, lines)
+		allocations := func(use outgoing.Use) float64 {
+			return testing.AllocsPerRun(10, func() {
+				_, err := outgoing.Encode(codec.CBOR{}, value, use)
+				testkit.Must(t, err)
+			})
+		}
+		if extra := (allocations(outgoing.Literal) - allocations(outgoing.Final)) / lines; extra > test.maxExtra {
+			t.Errorf("%s: got %.1f more allocations for each line than in an argument, want at most %.1f", name, extra, test.maxExtra)
 		}
 	}
 }
