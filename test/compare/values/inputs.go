@@ -86,6 +86,13 @@ var neighbors = map[string]any{
 	"invalid-text": "\xff",
 }
 
+// retyped are sent to receivers that declare other types than the sender. Each is sent alone, and beside bytes and a time.
+var retyped = map[string]struct{ sent, declared any }{
+	"quantity-as-int":     {priced[json.Number]{"12.50", "3"}, priced[int]{"12.50", 3}},
+	"quantity-as-string":  {priced[json.Number]{"12.50", "3"}, priced[string]{"12.50", "3"}},
+	"quantities-as-float": {[]priced[json.Number]{{"1.25", "2"}, {"12.50", "0.5"}}, []priced[float64]{{"1.25", 2}, {"12.50", 0.5}}},
+}
+
 // An input is a value or a pair of values.
 type input struct {
 	names     []string // of the value, or of both halves of the pair
@@ -94,6 +101,7 @@ type input struct {
 	static    *staticType // nil unless the input is a value of this file, alone
 	generated bool        // there are thousands of these, so each takes only some routes
 	tagged    bool        // it is generated, but has every codec and path, because no handwritten input varies its tags
+	retyped   bool        // its receiver declares other types, which only a Go function can
 }
 
 // id identifies the input between processes. An index would not, because the specimens depend on the version of Go.
@@ -119,7 +127,7 @@ func pairInput(p specimen.Pair, generated bool) input {
 // inputs has all inputs by ID.
 var inputs = func() map[string]input {
 	byID := make(map[string]input)
-	for _, in := range slices.Concat(ownInputs(), specimenInputs()) {
+	for _, in := range slices.Concat(ownInputs(), retypedInputs(), specimenInputs()) {
 		if _, taken := byID[in.id()]; taken {
 			panic("two inputs have the name " + in.id())
 		}
@@ -137,6 +145,19 @@ func ownInputs() (all []input) {
 		for neighborName, neighbor := range neighbors {
 			pair := specimen.Pair{A: specimen.Half{Name: name, Value: v.value}, B: specimen.Half{Name: neighborName, Value: neighbor}}
 			all = append(all, pairInput(pair, false))
+		}
+	}
+	return all
+}
+
+func retypedInputs() (all []input) {
+	for name, v := range retyped {
+		all = append(all, input{names: []string{name}, sent: v.sent, declared: v.declared, retyped: true})
+		for _, neighbor := range []string{"bytes", "time"} {
+			beside := func(x any) any {
+				return specimen.Pair{A: specimen.Half{Value: x}, B: specimen.Half{Value: neighbors[neighbor]}}.Value()
+			}
+			all = append(all, input{names: []string{name, neighbor}, sent: beside(v.sent), declared: beside(v.declared), retyped: true})
 		}
 	}
 	return all

@@ -99,7 +99,7 @@ func registerTaggedSchemas(s *mpreg.Server) {
 func handwrittenSubjects() map[string][]string {
 	subjects := make(map[string][]string)
 	for id, in := range inputs {
-		if !in.generated {
+		if !in.generated && !in.retyped {
 			subjects[id] = in.subjects()
 		}
 	}

@@ -31,14 +31,14 @@ const generatedShare = 8
 
 func (t trial) includes(in input, r route) bool {
 	switch {
-	case r.uses&goFunctions != 0 && t.worker != "":
+	case (r.uses&goFunctions != 0 || in.retyped) && t.worker != "":
 		return false
 	case r.uses&pairs != 0 && !in.isPair():
 		return false
 	case r.uses&staticTypes != 0 && in.static == nil:
 		return false
 	case t.plain:
-		return r.isPlain()
+		return r.isPlain() && !in.retyped
 	case !in.generated:
 		return true
 	}

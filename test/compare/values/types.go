@@ -36,6 +36,12 @@ func (i *invoice) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(i))
 }
 
+// priced has a quantity beside a part that prefers JSON.
+type priced[Q any] struct {
+	Price    specimen.Verbatim
+	Quantity Q
+}
+
 // derived inherits CBOR methods that ignore its other field.
 type derived struct {
 	base
