@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/testkit/specimen"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -58,7 +59,7 @@ func TestDiffersInJSONAgreesWithDecoding(t *testing.T) {
 		fromJSON, _ := text.Any()
 		fromCBOR, _ := item.Any()
 		got, want := outgoing.DiffersInJSON(x), !reflect.DeepEqual(fromJSON, fromCBOR)
-		if got != want && !(got && omittedButNotZero.MatchString(name)) {
+		if got != want && (want || !omittedButNotZero.MatchString(name)) {
 			t.Errorf("%s: got %t for %v in JSON and %v in CBOR", name, got, fromJSON, fromCBOR)
 		}
 	}
@@ -82,7 +83,7 @@ func TestLiteralWithPricesTakesFewAllocations(t *testing.T) {
 	} {
 		value := slices.Repeat([]line{test.line}, lines)
 		allocations := func(use outgoing.Use) float64 {
-			return testing.AllocsPerRun(10, func() {
+			return allocs.PerRun(t, 10, func() {
 				_, err := outgoing.Encode(codec.CBOR{}, value, use)
 				testkit.Must(t, err)
 			})
