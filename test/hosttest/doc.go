@@ -6,6 +6,9 @@
 // in-memory tests cannot: an unplugged host that sends no reset, TCP retransmission and
 // backoff, unassigned addresses, and nodes that cannot be dialed.
 //
+// The tests of short outages need their own functions and a slow link. Their hosts run the
+// test binary, which embeds a node or a client through the public API.
+//
 // The networks are isolated. The tests do not touch the machine's own network.
 //
 // The tests need Linux, root and the ip command of iproute2. The kernel must support network

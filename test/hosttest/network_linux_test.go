@@ -111,6 +111,24 @@ func (h *host) unplug() { h.t.Helper(); h.net.ip(h.net.switcher, "link set dev "
 // plug puts the host's cable back.
 func (h *host) plug() { h.t.Helper(); h.net.ip(h.net.switcher, "link set dev "+h.name+" up") }
 
+// separate loses all packets between two hosts, in both directions, and leaves
+// their other paths intact. Each host sends them to a hardware address that
+// nobody has. With a pulled cable ARP would fail too, and the kernel would
+// report the other host as unreachable.
+func (h *host) separate(other *host) {
+	h.t.Helper()
+	const nobody = " lladdr 02:00:00:00:00:00 nud permanent dev eth0"
+	h.net.ip(h.namespace, "neighbor replace "+other.address+nobody)
+	h.net.ip(other.namespace, "neighbor replace "+h.address+nobody)
+}
+
+// reunite ends a separation.
+func (h *host) reunite(other *host) {
+	h.t.Helper()
+	h.net.ip(h.namespace, "neighbor delete "+other.address+" dev eth0")
+	h.net.ip(other.namespace, "neighbor delete "+h.address+" dev eth0")
+}
+
 // behindNAT returns a new host behind its own gateway. Its private address is
 // the same as that of other such hosts. Connections that it opens to the hosts'
 // port come from the gateway's address. No other host has a route to it.

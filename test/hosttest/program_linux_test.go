@@ -27,6 +27,10 @@ func play(role, arg string, in io.Reader, out io.Writer) error {
 		return greeter(arg, in, out)
 	case "talk":
 		return talk(arg, in, out)
+	case "embedded":
+		return runEmbedded(arg, in, out)
+	case "download":
+		return download(arg, in, out)
 	default:
 		return fmt.Errorf("there is no role %q", role)
 	}

@@ -96,6 +96,31 @@ func TestCable(t *testing.T) {
 	}
 }
 
+// TestSeparation: separated hosts get no error from each other, and still reach
+// a third one. Their connections survive.
+func TestSeparation(t *testing.T) {
+	t.Parallel()
+	n := newNetwork(t)
+	a, b, c := n.host("a", west), n.host("b", west), n.host("c", east)
+	for _, h := range []*host{a, b, c} {
+		h.start("greeter", h.at())
+	}
+	p, _ := a.talkTo(b.at())
+
+	a.separate(b)
+	p.say("meanwhile")
+	for from, to := range map[*host]*host{a: b, b: a} {
+		if why := from.refused(to.at()); !strings.Contains(why, "timeout") {
+			t.Errorf("%s to %s: %s, want a timeout", from.name, to.name, why)
+		}
+		from.talkTo(c.at())
+	}
+	a.reunite(b)
+	if got := p.line(); got != "meanwhile" {
+		t.Errorf("received %q", got)
+	}
+}
+
 // TestGateway: hosts behind gateways reach the others, which see the gateways'
 // addresses. The hosts themselves can't be reached.
 func TestGateway(t *testing.T) {
