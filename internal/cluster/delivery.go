@@ -25,6 +25,7 @@ type delivery struct {
 	received time.Time // [link.Link.LastFromPeer] as of the last tick
 	replies  uint64    // as of the last tick
 	probed   bool      // a probe was sent since the last reply
+	pathDown bool      // since the last reply, the link has been quiet while no new one could open
 
 	// hasHeartbeats means that the link is the best one, or was when it went silent. A pong may come from a proxy, so it ends
 	// the quiet only of the other links, which have no better evidence.
@@ -44,7 +45,7 @@ func (d *delivery) tick(l *link.Link) (replied bool) {
 	}
 	d.received, d.replies = received, replies
 	if replied {
-		d.probed = false
+		d.probed, d.pathDown = false, false
 		d.unansweredTicks = 0
 	}
 	if d.probed {

@@ -362,3 +362,42 @@ func TestCutMovesUnsentCallsThatNameTheirNode(t *testing.T) {
 		}
 	})
 }
+
+// TestConnectionThatClosesBeforeItRecoversWasNotStuck has outages after which one direction waits for a later retransmission
+// than the other. The nodes close the old connection meanwhile.
+func TestConnectionThatClosesBeforeItRecoversWasNotStuck(t *testing.T) {
+	const down, backoff = 6700 * time.Millisecond, 13500 * time.Millisecond
+	for name, from := range map[string]int{"requests": 0, "responses": 1} {
+		stuckTrials(t, name, 3, func(r *stuckRig) {
+			for range 2 {
+				hook.MakeStuck(r.Cluster, from, 1-from, 0)
+				cutBothWays(r.Cluster, 0, 1)
+				testkit.Pass(down)
+				r.Partition() // unlike Heal, it leaves the old connection stuck
+				testkit.Pass(backoff - down)
+				r.Heal()
+				testkit.Pass(5 * time.Second)
+				if !r.isDirect() {
+					r.t.Fatal("calls use a relay after the outage")
+				}
+			}
+		})
+	}
+}
+
+// TestLargeResponsesOfUnreachableProviderTakeARelay has a provider that must dial each new connection, and notices late
+// that it has to.
+func TestLargeResponsesOfUnreachableProviderTakeARelay(t *testing.T) {
+	inBubble(t, "responses", func(t *testing.T) {
+		r := &stuckRig{t: t}
+		r.Cluster = mpregtest.NewCluster(t, 3, mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.Unreachable = i == 1 }))
+		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+		r.WaitConverged()
+		hook.MakeStuck(r.Cluster, 1, 0, largePacket)
+		call := func(int) error { return r.call(0, 2*largePacket, time.Second) }
+		r.load(40, time.Second, call)
+		if failures := r.load(40, time.Second, call); len(failures) > 0 {
+			t.Errorf("%d calls failed after two connections got stuck: %v", len(failures), failures[0])
+		}
+	})
+}
