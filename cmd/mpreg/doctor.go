@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -105,11 +104,7 @@ func (d *checkup) failed() bool {
 
 func (c *doctorCommand) show(std stdio, all []checkup) error {
 	if c.Output == "json" {
-		data, err := json.Marshal(all)
-		if err != nil {
-			return err
-		}
-		return writeIndented(std.out, data)
+		return writeJSON(std.out, all)
 	}
 	for _, d := range all {
 		if _, err := std.out.Write(d.text()); err != nil {

@@ -201,11 +201,7 @@ func (c *functionsCommand) listAll(ctx context.Context, std stdio) error {
 		list = append(list, offering{o, []string{"all"}})
 	}
 	if c.Output == "json" {
-		data, err := json.Marshal(listed)
-		if err != nil {
-			return err
-		}
-		return writeIndented(std.out, data)
+		return writeJSON(std.out, listed)
 	}
 	return functionsTable(list).Write(std.out, c.Wide)
 }

@@ -87,6 +87,12 @@ func writeIndented(w io.Writer, data []byte) error {
 	return writeLine(w, b.Bytes())
 }
 
+func writeJSON(w io.Writer, v any) error {
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(v)
+}
+
 func writeLine(w io.Writer, data []byte) error {
 	_, err := w.Write(append(slices.Clip(data), '\n'))
 	return err
