@@ -63,6 +63,7 @@ class Forms:
     has_validator: bool = True  # it, or a class in it, may have a validator of any kind
     has_strict_choice: bool = False  # a union in it has several classes, and a strict one among them
     reads_mode: bool = False  # one of its serializers asks for the mode, as to mask a field only in JSON
+    names_mode: bool = False  # one of them has that name in its code, perhaps for a field
     has_input_validator: bool = False  # a validator gets its input before pydantic; in a dataclass, also a field's
     encoded: frozenset[str] = frozenset()  # the keys of the fields that have an encoder
     bytes_forms: Mapping[str, BytesForm | None] = dataclasses.field(default_factory=dict)  # by key
@@ -118,11 +119,11 @@ class SchemaReader:
         config: Node = {}
         validates = False
         root = None  # the only field of a root model
-        reads_mode = False
+        outer: list[Node] = []
         # The fields are within the nodes of the class and of its validators.
         while not (root or schema["type"] in ("model-fields", "dataclass-args", "any")):
             config = schema.get("config", config)
-            reads_mode |= _reads_mode(schema)
+            outer.append(schema)
             whole = max(whole, _own_form(schema, config))
             validates |= schema["type"] in _INPUT_VALIDATORS
             root = schema["schema"] if schema.get("root_model") else None
@@ -132,6 +133,7 @@ class SchemaReader:
             validates |= any(node["type"] in _INPUT_VALIDATORS for node in self.nodes(schema))
         named = {} if root else _fields(schema)
         keyed = {"root": root} if root else {_key(name, field): field for name, field in named.items()}
+        naming_mode = [node["serialization"] for node in (*outer, *self.nodes(schema)) if _names_mode(node)]
         return Forms(
             whole=max(whole, self.form(root, config)),
             fields={name: (_key(name, f), form) for name, f in named.items() if (form := self.form(f, config))},
@@ -140,7 +142,8 @@ class SchemaReader:
             aliases=self._aliases(list(keyed.values())),
             has_validator=self.has_validator(),
             has_strict_choice=self._has_strict_choice(),
-            reads_mode=reads_mode or any(map(_reads_mode, self.nodes(schema))),
+            reads_mode=any(map(_reads_mode, naming_mode)),
+            names_mode=bool(naming_mode),
             has_input_validator=validates,
             encoded=frozenset(key for key, field in keyed.items() if any(map(has_encoder, self.nodes(field)))),
             bytes_forms={key: self.bytes_form(field) for key, field in keyed.items()},
@@ -275,11 +278,15 @@ def _writes_hex(node: Node, text: str) -> bool:
     return False
 
 
-def _reads_mode(node: Node) -> bool:
-    serializer = node.get("serialization", {})
-    code = getattr(serializer.get("function"), "__code__", None)
-    if code is None or not serializer.get("info_arg") or {"mode", "mode_is_json"}.isdisjoint(code.co_names):
+def _names_mode(node: Node) -> bool:
+    code = getattr(node.get("serialization", {}).get("function"), "__code__", None)
+    return code is not None and not {"mode", "mode_is_json"}.isdisjoint(code.co_names)
+
+
+def _reads_mode(serializer: Node) -> bool:
+    if not serializer.get("info_arg"):
         return False
+    code = serializer["function"].__code__
     # The name is that of a field if info is used only for other attributes. If it is passed on, a helper may mask.
     position = 1 + serializer.get("is_field_serializer", False) + (serializer["type"] == "function-wrap")
     info = set(code.co_varnames[position : code.co_argcount])  # empty for *args

@@ -67,6 +67,21 @@ class MaskBesideBytesTest(unittest.TestCase):
             with self.subTest(serializer.__name__), self.assertLogs("mpreg"):
                 self.assertEqual(sent(picture(serializer)), {"size": len(IMAGE), "mode": "RGB"})
 
+    def test_envelope_with_a_field_named_mode_keeps_its_masks(self):
+        def with_card(write):
+            annotations = {"mode": str, "image": bytes, "card": Masked}
+            members = {"__annotations__": annotations, "write": model_serializer(mode="wrap")(write)}
+            return type(f"card_{write.__name__}", (BaseModel,), members)(mode="RGB", image=IMAGE, card="1234")
+
+        def envelope(self, default):
+            return {"kind": self.mode, "item": default(self)}
+
+        def in_place(self, default):
+            return default(self) | {"kind": self.mode, "has_image": bool(default(self)["image"])}
+
+        self.assertEqual(sent(with_card(envelope))["item"]["card"], "****")
+        self.assertEqual(sent(with_card(in_place))["card"], "****")
+
     def test_mask_applies_beside_a_field_named_mode(self):
         def mask(info, text):
             return "****" if info.mode == "json" else text
