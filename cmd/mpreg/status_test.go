@@ -31,7 +31,7 @@ members     3 alive, 2 left, 1 dead
 `,
 		},
 		"what is left of calls": {
-			`{"node":"n1","leases":{"count":3,"memory_bytes":1023,"disk_bytes":1610612736},"ignoring":{"train":2,"cl\u001b[2Jassify":1}}`,
+			`{"node":"n1","ejected":["n2","n3"],"leases":{"count":3,"memory_bytes":1023,"disk_bytes":1610612736},"ignoring":{"train":2,"cl\u001b[2Jassify":1}}`,
 			`node        n1
 uptime      0s
 links       0
@@ -39,6 +39,7 @@ in flight   0
 functions   0
 goroutines  0
 leases      3, 1023 B in memory, 1.5 GiB on disk
+ejected     n2, n3
 ignoring    cl\x1b[2Jassify: 1 still running after timeout or cancellation
 ignoring    train: 2 still running after timeout or cancellation
 `,
