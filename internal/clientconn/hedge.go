@@ -82,7 +82,8 @@ func (s *silence) hedgeAfter(delay time.Duration) {
 		hedges = append(hedges, rt.hedge)
 		go rt.hedge.run(ctx, s, id) // outcome waits for it
 	})
-	for len(hedges) > 0 && s.outlasts(recoveryPoll) {
+	for silent := len(hedges) > 0; silent; {
+		silent = s.outlasts(recoveryPoll)
 	}
 	if !isClosed(s.link.ended) {
 		for _, h := range hedges {
