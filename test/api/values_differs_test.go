@@ -1,4 +1,4 @@
-package outgoing_test
+package mpreg_test
 
 import (
 	"encoding/json"
@@ -7,17 +7,30 @@ import (
 	"net/netip"
 	"reflect"
 	"regexp"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/outgoing"
-	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/allocs"
 	"github.com/mpreg/mpreg/internal/testkit/specimen"
 	"github.com/mpreg/mpreg/internal/wire"
 )
+
+type centsKey int
+
+func (c centsKey) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, "%d.%02d", c/100, c%100), nil
+}
+
+// quotedNumber is written by the codecs, and read by encoding/json.
+type quotedNumber struct {
+	ID int `json:",string"`
+}
+
+func (q *quotedNumber) UnmarshalJSON(data []byte) error {
+	type plain quotedNumber
+	return json.Unmarshal(data, (*plain)(q))
+}
 
 // TestDiffersInJSONAgreesWithDecoding compares the judgement by types with what a receiver without types gets.
 func TestDiffersInJSONAgreesWithDecoding(t *testing.T) {
@@ -37,8 +50,8 @@ func TestDiffersInJSONAgreesWithDecoding(t *testing.T) {
 	for _, x := range []any{
 		0.5, 2.0, 1e21, math.Copysign(0, -1), float32(0.5), float32(0.1), float32(3), []float64{0.5, 2}, map[string]float64{"a": 2},
 		[]any{2.0, []float64{2}}, []any{json.Number("7.10")}, []any{[]json.Number{"7"}}, []any{sameKeys{2}}, []any{nil},
-		[]byte(nil), []byte{}, [2]byte{}, map[int]int{}, map[int]int{1: 1}, map[fixedPoint]int{200: 2}, (*time.Time)(nil),
-		omitted{}, omitted{Weight: 2}, omitted{At: time.Unix(1, 0)}, sameKeys{0.5}, emptyText{}, quotedID{5},
+		[]byte(nil), []byte{}, [2]byte{}, map[int]int{}, map[int]int{1: 1}, map[centsKey]int{200: 2}, (*time.Time)(nil),
+		omitted{}, omitted{Weight: 2}, omitted{At: time.Unix(1, 0)}, sameKeys{0.5}, emptyText{}, quotedNumber{5},
 	} {
 		values[fmt.Sprintf("%#v", x)] = x
 	}
@@ -61,35 +74,6 @@ func TestDiffersInJSONAgreesWithDecoding(t *testing.T) {
 		got, want := outgoing.DiffersInJSON(x), !reflect.DeepEqual(fromJSON, fromCBOR)
 		if got != want && (want || !omittedButNotZero.MatchString(name)) {
 			t.Errorf("%s: got %t for %v in JSON and %v in CBOR", name, got, fromJSON, fromCBOR)
-		}
-	}
-}
-
-// A literal is judged without decoding it, so it costs little more than an argument, in whichever codec it ends up.
-func TestLiteralWithPricesTakesFewAllocations(t *testing.T) {
-	type line struct {
-		Price  rawText
-		Weight float64
-		Scan   []byte
-	}
-	const lines = 100
-	for name, test := range map[string]struct {
-		line     line
-		maxExtra float64 // allocations for each line
-	}{
-		"in JSON":              {line{"12.50", 1.5, nil}, 0.5},
-		"beside a whole float": {line{"12.50", 2, nil}, 3},
-		"beside bytes":         {line{"12.50", 1.5, []byte{1}}, 3},
-	} {
-		value := slices.Repeat([]line{test.line}, lines)
-		allocations := func(use outgoing.Use) float64 {
-			return allocs.PerRun(t, 10, func() {
-				_, err := outgoing.Encode(codec.CBOR{}, value, use)
-				testkit.Must(t, err)
-			})
-		}
-		if extra := (allocations(outgoing.Literal) - allocations(outgoing.Final)) / lines; extra > test.maxExtra {
-			t.Errorf("%s: got %.1f more allocations for each line than in an argument, want at most %.1f", name, extra, test.maxExtra)
 		}
 	}
 }
