@@ -124,8 +124,9 @@ func (a *account) limit() int64 {
 //
 // Graphs may use what [Quota.holdBack] withholds, because a command that waits keeps its inputs in memory.
 func (a *account) clientHasBudget(n int64) bool {
-	free := a.limit() - a.quota.unread.Load() - n*a.forecast.size
-	return a.forecast.size == 0 || free > 0 && (free > a.quota.withheld.Load() || a.inGraph || a.forecast.elapsed > maxHeldCall)
+	used := a.quota.unread.Load() + n*a.forecast.size
+	held := max(a.limit()-a.quota.withheld.Load(), int64(minHeldRate*a.forecast.elapsed.Seconds()))
+	return a.forecast.size == 0 || used < a.limit() && (used < held || a.inGraph)
 }
 
 // hasBudget reports whether another call may have a reservation. Reservations can last for minutes, so an account must

@@ -65,7 +65,7 @@ func TestOnlyAClientWhoseUnreadResultsFillTheMemoryIsHeldBack(t *testing.T) {
 	}{
 		"a rejected result":     {func(t *testing.T, b backlog) { b.loseResult(t, 60*mib, 20*mib) }, 10},
 		"a rejected request":    {loseRequest, 10},
-		"no free memory":        {func(t *testing.T, b backlog) { b.loseResult(t, 5*mib, -50*mib) }, 5},
+		"no free memory":        {func(t *testing.T, b backlog) { b.loseResult(t, 5*mib, -50*mib) }, 6},
 		"too little unread":     {func(t *testing.T, b backlog) { b.loseResult(t, 5*mib-1, 0) }, wholeBudget},
 		"a backlog that passes": {func(_ *testing.T, b backlog) { b.whileUnread(60*mib, 20*mib, func() {}) }, wholeBudget},
 	} {
@@ -93,6 +93,9 @@ func TestHoldingBackDelaysNoOtherWork(t *testing.T) {
 			if got != wholeBudget {
 				t.Errorf("%d calls of %s may start, want %d", got, work, wholeBudget)
 			}
+		}
+		if got := concurrency(b.of("steady").learn(2*mib, 125*time.Millisecond), false); got != 32 {
+			t.Errorf("%d calls of 125 ms may start, want the 32 that return 512 MiB per second", got)
 		}
 		b.whileUnread(60*mib, 20*mib, func() { b.of("small").learn(10, time.Millisecond).call(1000).wantRunning(t, 1000) })
 	})
