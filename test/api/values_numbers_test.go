@@ -14,7 +14,9 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/specimen"
+	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/mpregproto"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -129,4 +131,29 @@ func TestTextBesideAPriceIsNoNumber(t *testing.T) {
 			}
 		}
 	})
+}
+
+// taggedFraction is 12.50 as other libraries write it, with the shortest head for the tag.
+type taggedFraction struct{}
+
+func (taggedFraction) MarshalCBOR() ([]byte, error) {
+	return []byte{0xc4, 0x82, 0x21, 0x19, 4, 0xe2}, nil
+}
+
+func TestNumberBesideATagFitsNumbersAndStrings(t *testing.T) {
+	v, err := wire.Verbatim(codec.CBOR{}, struct {
+		Count json.Number
+		Tax   taggedFraction
+	}{Count: "3"})
+	testkit.Must(t, err)
+	var asText struct {
+		Count string
+		Tax   float64
+	}
+	var asNumber struct{ Count, Tax float64 }
+	testkit.Must(t, v.Decode(&asText))
+	testkit.Must(t, v.Decode(&asNumber))
+	if asText.Count != "3" || asText.Tax != 12.5 || asNumber.Count != 3 || asNumber.Tax != 12.5 {
+		t.Errorf("got %v and %v, want 3 and 12.5 in both", asText, asNumber)
+	}
 }
