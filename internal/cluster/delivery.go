@@ -25,7 +25,7 @@ type delivery struct {
 	received time.Time // [link.Link.LastFromPeer] as of the last tick
 	replies  uint64    // as of the last tick
 	probed   bool      // a probe was sent since the last reply
-	pathDown bool      // since the last reply, the link has been quiet while no new one could open
+	pathDown bool      // since the last reply, a dial has failed while the link was silent
 
 	// hasHeartbeats means that the link is the best one, or was when it went silent. A pong may come from a proxy, so it ends
 	// the quiet only of the other links, which have no better evidence.

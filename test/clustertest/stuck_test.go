@@ -401,3 +401,26 @@ func TestLargeResponsesOfUnreachableProviderTakeARelay(t *testing.T) {
 		}
 	})
 }
+
+// TestLargePacketsTakeARelayAlthoughDialsAreSlow checks that a slow handshake is not taken for an outage.
+func TestLargePacketsTakeARelayAlthoughDialsAreSlow(t *testing.T) {
+	inBubble(t, "authenticator", func(t *testing.T) {
+		var delay atomic.Int64
+		authenticate := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
+			testkit.Pass(time.Duration(delay.Load()))
+			return mpreg.Identity{Node: true}, nil
+		}
+		r := &stuckRig{t: t}
+		r.Cluster = mpregtest.NewCluster(t, 3, onAllNodes(mpreg.WithAuthenticator(authenticate), mpreg.WithToken("node")))
+		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+		r.WaitConverged()
+		delay.Store(int64(2500 * time.Millisecond))
+		hook.MakeStuck(r.Cluster, 1, 0, largePacket)
+		call := func(int) error { return r.call(0, 2*largePacket, time.Second) }
+		r.load(30, time.Second, call)
+		if failures := r.load(40, time.Second, call); len(failures) > 0 {
+			t.Errorf("%d calls failed after two connections got stuck: %v", len(failures), failures[0])
+		}
+		delay.Store(0)
+	})
+}
