@@ -75,8 +75,7 @@ func (cl *clientLink) probeWhileActive(interval time.Duration) error {
 		silent++
 		if silent > maxSilentProbes {
 			cl.abandon()
-			s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
-			cl.conn.goroutines.Go(func() { s.hedgeAfter(hedgeDelay - maxSilentProbes*interval) })
+			cl.conn.goroutines.Go(func() { cl.hedgeWhileSilent(hedgeDelay - maxSilentProbes*interval) })
 			return errSilent
 		}
 	}

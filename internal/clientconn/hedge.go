@@ -43,12 +43,23 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	return rt.hedge.outcome(ctx, c, response, err)
 }
 
-// A silence is the state of a link that was abandoned because it receives nothing.
+// hedgeWhileSilent watches an abandoned link until it ends. It hedges the tagged requests unless the link recovers within
+// delay, and again whenever it has not responded to a probe within hedgeDelay.
+func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
+	for ; !isClosed(cl.ended); delay = hedgeDelay {
+		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
+		cl.Link.Probe()
+		if s.outlasts(delay) {
+			s.hedge()
+		}
+	}
+}
+
+// A silence is a period in which a link owes a pong.
 type silence struct {
 	link     *clientLink
-	replies  uint64 // of the link when it was abandoned
+	replies  uint64 // of the link at the start
 	received int64  // likewise, in bytes
-	verdict  lossVerdict
 }
 
 // lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
@@ -67,20 +78,17 @@ func (s *silence) outlasts(d time.Duration) bool {
 	}
 }
 
-// hedgeAfter hedges the tagged requests after delay, and cancels the hedges if the link recovers. If it ends instead, they
-// continue.
-func (s *silence) hedgeAfter(delay time.Duration) {
-	if !s.outlasts(delay) {
-		return
-	}
+// hedge hedges the tagged requests, and cancels the hedges if the link recovers. If it ends instead, they continue.
+func (s *silence) hedge() {
 	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
 	var hedges []*hedge
 	s.link.EachTagged(func(id uint64, tag any) {
 		rt, _ := tag.(*RoundTrip)
 		ctx, cancel := context.WithCancel(rt.ctx)
-		rt.hedge = &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
+		mayHaveRun := rt.hedge != nil && rt.hedge.mayHaveRun
+		rt.hedge = &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{}), mayHaveRun: mayHaveRun}
 		hedges = append(hedges, rt.hedge)
-		go rt.hedge.run(ctx, s, id) // outcome waits for it
+		go rt.hedge.run(ctx, s, id) // outcome waits for it, or else the loop below
 	})
 	for silent := len(hedges) > 0; silent; {
 		silent = s.outlasts(recoveryPoll)
@@ -88,6 +96,7 @@ func (s *silence) hedgeAfter(delay time.Duration) {
 	if !isClosed(s.link.ended) {
 		for _, h := range hedges {
 			h.cancel()
+			<-h.done
 		}
 	}
 }
@@ -117,7 +126,7 @@ func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 	}
 	c := s.link.conn
 	next, err := c.getLink(ctx, true)
-	if err != nil || !s.lasts() || !c.silences.isIsolated(s.link.url, &s.verdict) && !c.retries.Withdraw() {
+	if err != nil || !s.lasts() || !c.silences.isIsolated(s.link.url, &s.link.silence) && !c.retries.Withdraw() {
 		return
 	}
 	if h.send(ctx, next); succeeded(h.response) {

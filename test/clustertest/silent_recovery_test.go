@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -40,8 +41,9 @@ func (d *holdingDialer) dial(ctx context.Context, network, addr string) (net.Con
 }
 
 // hold delays the directions of the latest connection.
-func (d *holdingDialer) hold(reads, writes time.Duration) {
-	c := d.latest.Load()
+func (d *holdingDialer) hold(reads, writes time.Duration) { d.latest.Load().hold(reads, writes) }
+
+func (c *holdingConn) hold(reads, writes time.Duration) {
 	c.readsFrom.Store(time.Now().Add(reads).UnixNano())
 	c.writesFrom.Store(time.Now().Add(writes).UnixNano())
 }
@@ -220,4 +222,72 @@ func TestHedgesOfARepeatedSilenceUseTheRetryBudget(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestCallIsHedgedAgainIfTheRecoveryDoesNotLast(t *testing.T) {
+	inBubble(t, "silent for good", func(t *testing.T) {
+		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 8*time.Second) })
+		first := r.latest.Load()
+		done := r.start(t)
+		testkit.Pass(100 * time.Millisecond)
+		first.hold(backoff, backoff)
+		testkit.Pass(backoff + 500*time.Millisecond)
+		first.hold(time.Hour, time.Hour)
+		testkit.Pass(16500 * time.Millisecond) // two probes and a run, but less than the keepalive
+		if len(done) == 0 {
+			t.Fatalf("the call still waits after %d runs", r.runs.Load())
+		}
+		testkit.Must(t, (<-done).Err)
+	})
+}
+
+func TestRecoveredConnectionIsNotHedgedAgain(t *testing.T) {
+	inBubble(t, "long call", func(t *testing.T) {
+		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, time.Minute) })
+		done := r.start(t)
+		testkit.Pass(100 * time.Millisecond)
+		r.hold(backoff, backoff)
+		if err := (<-done).Err; err != nil || r.runs.Load() != 2 {
+			t.Errorf("got %v after %d runs, want a result after 2", err, r.runs.Load())
+		}
+	})
+}
+
+// TestOtherCallsOfAnIdempotentClientAreNotHedged reuses the buffers of idempotent calls.
+func TestOtherCallsOfAnIdempotentClientAreNotHedged(t *testing.T) {
+	inBubble(t, "a view", func(t *testing.T) {
+		r := newRecoveryRig(t, func(context.Context) error { return nil })
+		client := r.cluster.Client(mpreg.WithDialer(r.dial))
+		_, err := client.With(mpreg.Idempotent()).Call(t.Context(), "f")
+		testkit.Must(t, err)
+		r.hold(backoff, backoff)
+		_, err = client.Call(t.Context(), "f")
+		testkit.Pass(time.Second)
+		if err != nil || r.runs.Load() != 2 {
+			t.Errorf("got %v, and %d runs for 2 calls", err, r.runs.Load())
+		}
+	})
+}
+
+// TestHedgeEndsACallerThatReadsItsSocket needs a real socket, which sequential callers read themselves.
+func TestHedgeEndsACallerThatReadsItsSocket(t *testing.T) {
+	testkit.Slow(t)
+	t.Parallel()
+	listener, url := testkit.Listen(t)
+	s, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithListener(listener), mpreg.WithLogger(slog.New(slog.DiscardHandler)))
+	testkit.Must(t, err)
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = s.Serve(t.Context()) })
+	t.Cleanup(serving.Wait)
+	proxy := testkit.NewProxy(t, url)
+	client := mpreg.NewClient(proxy.URL+","+url, mpreg.Idempotent(), mpreg.WithKeepalive(0, time.Hour), mpreg.WithLogger(slog.New(slog.DiscardHandler)))
+	defer client.Close()
+	defer proxy.Close()
+	for i := range 100 {
+		if i == 99 {
+			proxy.Freeze()
+		}
+		_, err := client.Call(context.Background(), "echo", i) // without a deadline, nothing else ends the read
+		testkit.Must(t, err)
+	}
 }
