@@ -1,4 +1,4 @@
-package mpreg_test
+package mpregproto_test
 
 import (
 	"encoding/json"
@@ -93,7 +93,7 @@ func sendQuantity[S, R any](t *testing.T, sent S, want R) {
 							continue // such a stream switches to JSON, as each of its items would
 						}
 						*received = pricedLine[R]{}
-						_, err := graphRoute(build)(t.Context(), client, line)
+						err := sendLine(t, client, build, line)
 						if want := (pricedLine[R]{"12.50", want, scan, 0.5}); err != nil || !reflect.DeepEqual(*received, want) {
 							t.Errorf("%s in %s: got %v and error %v, want %v", route, c.Name(), *received, err, want)
 						}
@@ -102,6 +102,13 @@ func sendQuantity[S, R any](t *testing.T, sent S, want R) {
 			})
 		})
 	}
+}
+
+func sendLine(t *testing.T, client *mpreg.Client, build func(*mpreg.Request, any) *mpreg.Command, line any) error {
+	r := mpreg.NewRequest()
+	build(r, line)
+	_, err := client.Do(t.Context(), r)
+	return err
 }
 
 // registerTakers adds the functions of numberRoutes, and returns the variable in which they store the line.
@@ -125,7 +132,7 @@ func TestTextBesideAPriceIsNoNumber(t *testing.T) {
 		node.Server().MustRegister("take", func(pricedLine[[]int]) {})
 		client := node.Client(mpreg.WithCodec(codec.CBOR{}))
 		for _, quantity := range []any{[]string{"3"}, []json.Number{"3.5"}, []json.Number{"1e999"}} {
-			_, err := graphRoute(numberRoutes["literal"])(t.Context(), client, pricedLine[any]{"12.50", quantity, []byte("pdf"), 0.5})
+			err := sendLine(t, client, numberRoutes["literal"], pricedLine[any]{"12.50", quantity, []byte("pdf"), 0.5})
 			if !errors.Is(err, mpreg.InvalidArgument) {
 				t.Errorf("%#v: got error %v, want invalid_argument", quantity, err)
 			}
