@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 func TestAccessCheck(t *testing.T) {
@@ -54,7 +56,7 @@ func TestAccessCheckOfNodes(t *testing.T) {
 		{"", "--as ops --via reports charge", outcome{exitFailed, "", "mpreg: denied: " + limited}},
 		{"", "--as ops --via storefront f", outcome{exitFailed, "", `mpreg: denied: "ops" may not call "f"; it may call only charge, list` + "\n"}},
 		{"node_call_trial = true", "--via reports charge", outcome{exitOK, "allowed: only because of node_call_trial; " + limited, ""}},
-		{"", "charge", outcome{exitUsage, "", "mpreg: name a client with --as, or a node with --via\n"}},
+		{"", "charge", outcome{exitUsage, "", "mpreg: name a client with --as, a node with --via, or either with --certificate\n"}},
 	} {
 		file := filepath.Join(t.TempDir(), "access.toml")
 		if err := os.WriteFile(file, []byte(row.top+"\n"+entries), 0o600); err != nil {
@@ -62,6 +64,53 @@ func TestAccessCheckOfNodes(t *testing.T) {
 		}
 		if got := execute(t.Context(), "", append([]string{"access", "check", file}, strings.Fields(row.args)...)...); got != row.want {
 			t.Errorf("%s: %+v, want %+v", row.args, got, row.want)
+		}
+	}
+}
+
+func TestAccessCheckOfCertificates(t *testing.T) {
+	ca := testkit.NewCA(t)
+	t.Chdir(filepath.Dir(ca.File))
+	for _, name := range []string{"ops", "reports", "stranger"} {
+		ca.IssueHost(name)
+	}
+	const (
+		ops     = `{ name = "ops", certificate = "CN=ops", call = ["list"] },`
+		reports = `{ name = "reports", certificate = "CN=rep*", node = true, node_call = ["list"] },`
+		all     = `{ name = "all", certificate = "CN=*", node = true },`
+		hosts   = `{ name = "hosts", certificate = "*s", node = true },`
+
+		opsEntry     = `entry "ops": as a client it may call list; it may not join as a node` + "\n"
+		reportsEntry = `entry "reports": node_call limits it to list; as a client it may call no function` + "\n"
+		fault        = `node_call of "reports" never applies, because the earlier entry "all" matches all its certificates; move "reports" above "all"`
+	)
+	for _, row := range []struct {
+		entries, args string
+		status        int
+		out, err      string // all of the output, and a part of the errors
+	}{
+		{ops + reports, "--certificate reports.pem", exitOK, reportsEntry, ""},
+		{ops + reports, "--certificate reports.pem charge", exitFailed, reportsEntry, `denied: node "reports" may not call`},
+		{ops + reports, "--certificate ops.pem list", exitOK, opsEntry + `allowed: "ops" may call list` + "\n", ""},
+		{ops + reports, "--certificate ops.pem --as ops list", exitUsage, "", "omit --as"},
+		{ops + reports, "--certificate stranger.pem", exitFailed, "", "no entry of the access file matches the certificate CN=stranger or stranger"},
+		{ops + reports, "--certificate ops-key.pem", exitUsage, "", "ops-key.pem contains no certificate"},
+		{ops + reports, "--certificate missing.pem", exitUsage, "", "missing.pem"},
+		{ops + reports, "--via reports", exitUsage, "", "name the function"},
+		{ops + reports, "--as ops", exitUsage, "", "name the function"},
+		{
+			ops, "--certificate ops.pem list -o json", exitOK,
+			`{"allowed":true,"entry":"ops","node":false,"permissions":"as a client it may call list; it may not join as a node","why":"\"ops\" may call list"}` + "\n", "",
+		},
+		{all + reports, "--via reports charge", exitUsage, "", fault},
+		{all + reports, "--certificate reports.pem", exitUsage, `entry "all": as a node it may call every function; as a client it may call no function` + "\n", fault},
+		{hosts + reports, "--via reports charge", exitFailed, "", `warning: the certificate of "reports" may get the entry "hosts"`},
+		{hosts + reports, "--via reports list", exitOK, "allowed: node_call permits every node that the call comes through\n", ""},
+	} {
+		testkit.Must(t, os.WriteFile("access.toml", []byte("caller = ["+row.entries+"]"), 0o600))
+		got := execute(t.Context(), "", append([]string{"access", "check", "access.toml"}, strings.Fields(row.args)...)...)
+		if got != (outcome{row.status, row.out, got.err}) || !strings.Contains(got.err, row.err) || (got.err == "") != (row.err == "") {
+			t.Errorf("%s: got %+v, want %d, %q and errors with %q", row.args, got, row.status, row.out, row.err)
 		}
 	}
 }

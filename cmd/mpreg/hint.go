@@ -96,6 +96,8 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 	t := f.target
 	switch {
+	case strings.Contains(e.Message, "no known caller"):
+		return "add an entry for the certificate to the node's access file, or provide a token with --token-file"
 	case strings.Contains(e.Message, "client certificate"):
 		return "pass a client certificate with --tls-cert and --tls-key; mpreg cert --client NAME creates one in the CA's directory"
 	case t.sendsJWT():

@@ -2,6 +2,7 @@ package config
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -39,6 +40,7 @@ type ServerOptions struct {
 	Listener       net.Listener
 	Mounted        bool
 	MountURL       string
+	ClientCAs      *x509.CertPool // see mpreg.WithClientCAs
 	Authenticate   hook.Authenticator
 	logIn          hook.LoginFunc  // non-nil if Authenticate is that of an access file
 	Authorize      hook.Authorizer // for commands that run here
@@ -88,9 +90,6 @@ func (o *ServerOptions) validate() error {
 	}
 	if o.Listener != nil {
 		return errors.New("mpreg: WithMount and WithListener are mutually exclusive")
-	}
-	if o.RequireClientCert {
-		return errors.New("mpreg: WithMount: a mounted node cannot verify client certificates; set the client CA on the enclosing HTTP server instead")
 	}
 	if err := CheckURLs([]string{o.MountURL}); err != nil {
 		return fmt.Errorf("mpreg: WithMount: %s", err.Message)

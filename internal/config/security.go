@@ -2,6 +2,7 @@ package config
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,20 +13,11 @@ import (
 	"github.com/sethvargo/go-envconfig"
 
 	"github.com/mpreg/mpreg/internal/config/dotenv"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
-// A SecurityWarning describes a protection that the user has asked for, but that is not in effect. Callers can
-// read it in the node's status, so it never contains the value of a setting.
-type SecurityWarning struct {
-	Setting string // the option or variable that asks for the protection
-	Problem string // a clause that names the setting
-	Fix     string // an imperative clause
-}
-
-func (w SecurityWarning) String() string { return w.Problem + "; " + w.Fix }
-
-// Log writes the warning to a node's log.
-func (w SecurityWarning) Log(log *slog.Logger) { log.Warn("protection not in effect: " + w.String()) }
+// A SecurityWarning describes a protection that is not in effect.
+type SecurityWarning = hook.SecurityWarning
 
 // CertificateBypassed is the one warning that cannot be found at startup, when a node does not know
 // which other servers will pass requests to it.
@@ -67,8 +59,7 @@ func (o *ServerOptions) checkSecurity(c *Config) error {
 }
 
 var errNoAuthentication = errors.New(
-	"the node has no authentication; give it a token file (MPREG_TOKEN_FILE), an access file, an authenticator " +
-		"or, unless it is mounted, a client CA")
+	"the node has no authentication; give it a token file (MPREG_TOKEN_FILE), an access file, an authenticator or a client CA")
 
 // AuthenticatesCallers reports whether a caller needs a token or a certificate.
 func (o *ServerOptions) AuthenticatesCallers() bool {
@@ -81,6 +72,18 @@ func (o *ServerOptions) requiresToken() bool { return o.Authenticate != nil || o
 // VerifiesClientCerts reports whether a caller on the node's own port needs a certificate from a trusted CA.
 func (o *ServerOptions) VerifiesClientCerts() bool {
 	return o.RequireClientCert || (!o.Mounted && o.staticClientAuth() == tls.RequireAndVerifyClientCert)
+}
+
+// CertificateSuffices reports whether a verified certificate can identify a caller or a node that has no token.
+func (o *ServerOptions) CertificateSuffices() bool { return o.RequireClientCert || o.ClientCAs != nil }
+
+// OwnClientCAs returns the CAs against which the node verifies client certificates itself, because the server that accepts
+// its connections may trust others too. It returns nil if the node relies on that server.
+func (o *ServerOptions) OwnClientCAs(log *slog.Logger) *x509.CertPool {
+	if o.ClientCAs == nil && o.Mounted && o.RequireClientCert {
+		return o.HandshakeTLS(log).ClientCAs
+	}
+	return o.ClientCAs
 }
 
 // LacksRequiredCert reports whether the configuration of [WithTLS] would have rejected a connection for its lack of a
@@ -132,9 +135,8 @@ func (o *ServerOptions) unusedTLSSettings(c *Config) (warnings []SecurityWarning
 		warn("sets a certificate, but the node is mounted at a ws:// URL",
 			"configure TLS on your HTTP server, and mount the node at a wss:// URL")
 	}
-	if o.Mounted && o.LacksRequiredCert(nil) {
-		warn("requires client certificates, but a mounted node cannot verify them",
-			"require them on your HTTP server, and give the node a tls.Config without ClientAuth")
+	if o.Mounted && o.LacksRequiredCert(nil) && !o.RequireClientCert {
+		warn("requires client certificates, but a mounted node does not verify them", "name their CAs with WithClientCAs")
 	}
 	if static, ok := o.tls.(staticTLS); ok && !o.Mounted && static.config.ClientAuth == tls.NoClientCert {
 		if static.config.GetConfigForClient != nil {
@@ -143,6 +145,14 @@ func (o *ServerOptions) unusedTLSSettings(c *Config) (warnings []SecurityWarning
 		} else if static.config.ClientCAs != nil {
 			warn("has ClientCAs, but requests no client certificate", "set ClientAuth to tls.RequireAndVerifyClientCert")
 		}
+	}
+	setting = "WithClientCAs"
+	switch {
+	case o.ClientCAs == nil:
+	case !o.Mounted && o.HandshakeTLS(slog.Default()).ClientAuth == tls.NoClientCert:
+		warn("is set, but the node requests no client certificate", "pass WithTLS a tls.Config with ClientAuth")
+	case o.Authenticate == nil && !o.RequireClientCert:
+		warn("is set, but nothing checks the certificates", "add an access file or an authenticator")
 	}
 	return warnings
 }
@@ -165,12 +175,10 @@ func (o *ServerOptions) ignoredVariables(c *Config, env environment) (warnings [
 	if o.Mounted {
 		check(EnvVar("TLSCert"), o.isEncrypted(c) || o.hasServerCert(), "does not apply to a mounted node",
 			"configure TLS on your HTTP server, and mount the node at a wss:// URL")
-		check(EnvVar("TLSClientCA"), false, "does not apply to a mounted node",
-			"unset it, and require client certificates on your HTTP server")
 	} else {
 		check(EnvVar("TLSCert"), o.hasServerCert(), ignored+"the node listens without TLS", readEnv)
-		check(EnvVar("TLSClientCA"), o.VerifiesClientCerts(), ignored+"the node requires no client certificate", readEnv)
 	}
+	check(EnvVar("TLSClientCA"), o.VerifiesClientCerts(), ignored+"the node requires no client certificate", readEnv)
 	check(variableAccess, o.AccessFile != nil, ignored+"its rules are not enforced", "load it with package access")
 	return warnings
 }

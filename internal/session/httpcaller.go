@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"crypto/tls"
 	"maps"
 	"net/http"
 	"slices"
@@ -19,6 +20,7 @@ import (
 // An HTTPCaller is the authenticated sender of an HTTP request. It holds no resources, and is safe for concurrent use.
 type HTTPCaller struct {
 	manager   *Manager
+	tls       *tls.ConnectionState      // of the request; the credentials may have a copy
 	principal atomic.Pointer[principal] // the result of the latest successful check; never nil
 }
 
@@ -34,22 +36,19 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	if e := m.CheckOrigin(r); e != nil {
 		return nil, http.StatusForbidden, e
 	}
-	p, rejection := m.identify(r, rule)
+	verified := m.withOwnVerification(r)
+	p, rejection, certificateErr := m.identify(verified, rule)
 	switch {
 	case rejection != nil:
 		return nil, authStatus(rejection), rejection
-	case p == nil && rule == IfVerified && hasVerifiedCertificate(r.TLS):
-		status = http.StatusUnauthorized
-		rejection = rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo,
-			"authentication required: the client certificate identifies no known caller, and there is no token")
 	case p == nil:
 		status = http.StatusUnauthorized
-		rejection = missingTokenError(r)
+		rejection = m.missingToken(r.Context(), new(credentialsOf(verified)), certificateErr, howToSendToken(r))
 	case m.node.Options.Authenticate == nil && !m.allowsHost(r.Host):
 		status = http.StatusMisdirectedRequest
 		rejection = unknownHostError(r.Host)
 	default:
-		caller = &HTTPCaller{manager: m}
+		caller = &HTTPCaller{manager: m, tls: r.TLS}
 		caller.principal.Store(p)
 		return caller, http.StatusOK, nil
 	}
@@ -57,14 +56,14 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 	return nil, status, rejection
 }
 
-// missingTokenError returns the rejection of a request without a token.
-func missingTokenError(r *http.Request) *rpcerr.Error {
-	message := "authentication required: send a token in the Authorization header"
+// howToSendToken returns the advice for a request without a token.
+func howToSendToken(r *http.Request) string {
+	message := "send a token in the Authorization header"
 	if r.Header.Get("Cookie") != "" {
 		message += ", as Authorization: Bearer TOKEN; the node reads no cookies, so to accept a session cookie, " +
 			"copy its value to that header in a middleware (see docs/guides/web-services.md)"
 	}
-	return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "%s", message)
+	return message
 }
 
 // httptestHost is the host that httptest.NewRequest uses if it is given only a path.
@@ -93,7 +92,7 @@ func (c *HTTPCaller) MatchesRequest(r *http.Request) bool {
 	if a.Headers == nil {
 		return false
 	}
-	sameConnection := a.RemoteAddr == b.RemoteAddr && a.TLS == b.TLS
+	sameConnection := a.RemoteAddr == b.RemoteAddr && c.tls == r.TLS
 	return sameConnection && a.Token == b.Token && maps.EqualFunc(*a.Headers, *b.Headers, slices.Equal)
 }
 

@@ -93,7 +93,7 @@ func (s *session) identifyDialed(ctx context.Context, h *wire.Hello) (*principal
 }
 
 // identifyNode returns the principal of a node with the credentials c, or the reason why it may not join. The
-// authenticator gets an empty token only if certificates are required. A node that has no token, and is not
+// authenticator gets an empty token only if a certificate can replace it. A node that has no token, and is not
 // accepted by its certificate, is tried once more with anonymousToken.
 func (m *Manager) identifyNode(ctx context.Context, c hook.Credentials) (*principal, error) {
 	o := &m.node.Options
@@ -105,7 +105,7 @@ func (m *Manager) identifyNode(ctx context.Context, c hook.Credentials) (*princi
 	switch {
 	case o.Authenticate == nil:
 		p = m.defaultPrincipal(c.Token)
-	case c.Token != "" || o.RequireClientCert:
+	case c.Token != "" || o.CertificateSuffices() && hasVerifiedCertificate(c.TLS):
 		p, err = m.tryVerify(ctx, c)
 	}
 	if p == nil && c.Token == "" {
@@ -134,11 +134,12 @@ func (s *session) presentsCredentials() bool { return s.node.Options.HasToken() 
 //   - The authenticator rejects this node's own credentials, when they are presented like those of a dialed node. It
 //     may rely on something that only an incoming connection has, such as the headers of a proxy.
 //
-// Once any dialed node or this node itself has passed, the result is false for good.
+// Once any dialed node or this node itself has passed, the result is false for good. It is also false if the node verifies
+// certificates itself, since that works for dialed nodes too.
 func (s *session) cannotRecognizeNodes(ctx context.Context, err error) bool {
 	m := s.manager
 	node := s.node
-	if m.recognizesNodes.Load() {
+	if m.recognizesNodes.Load() || node.Options.OwnClientCAs(node.Log) != nil {
 		return false
 	}
 	if node.Config.Unreachable && errors.Is(err, config.ErrUnknownToken) {
@@ -187,9 +188,8 @@ func (s *session) ownTLS() *tls.ConnectionState {
 // credentialsAsCaller returns the credentials that a node would have if it dialed this node. server is the TLS state
 // with that node's server certificate, or nil, and is modified.
 //
-// The certificate stays in the credentials only if this node's listener would request and accept it as a client
-// certificate. Its verification as a server certificate does not count, because the CAs for servers may be public
-// ones.
+// The certificate stays in the credentials only if this node would request and accept it as a client certificate. Its
+// verification as a server certificate does not count, because the CAs for servers may be public ones.
 func (s *session) credentialsAsCaller(token string, server *tls.ConnectionState) hook.Credentials {
 	c := hook.Credentials{Token: token, RemoteAddr: s.link.RemoteAddr(), Headers: &http.Header{}}
 	if token != "" {
@@ -199,28 +199,15 @@ func (s *session) credentialsAsCaller(token string, server *tls.ConnectionState)
 		return c
 	}
 	c.TLS = server
-	chain := server.PeerCertificates
-	listener := s.node.Options.HandshakeTLS(s.node.Log)
-	server.PeerCertificates = nil
 	server.VerifiedChains = nil
-	if listener.ClientAuth == tls.NoClientCert || len(chain) == 0 {
-		return c
+	listener := s.node.Options.HandshakeTLS(s.node.Log)
+	switch own := s.node.Options.OwnClientCAs(s.node.Log); {
+	case own != nil:
+		verifyAsClient(server, own)
+	case listener.ClientAuth >= tls.VerifyClientCertIfGiven:
+		verifyAsClient(server, listener.ClientCAs)
+	case listener.ClientAuth == tls.NoClientCert:
+		server.PeerCertificates = nil
 	}
-	if listener.ClientAuth >= tls.VerifyClientCertIfGiven {
-		o := x509.VerifyOptions{
-			Roots:         listener.ClientCAs,
-			Intermediates: x509.NewCertPool(),
-			KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		}
-		for _, certificate := range chain[1:] {
-			o.Intermediates.AddCert(certificate)
-		}
-		verified, err := chain[0].Verify(o)
-		if err != nil {
-			return c
-		}
-		server.VerifiedChains = verified
-	}
-	server.PeerCertificates = chain
 	return c
 }

@@ -65,7 +65,7 @@ func TestRequestThatBypassesClientCertificates(t *testing.T) {
 		m := newTestManager()
 		m.node.Config.StrictSecurity = strict
 		config.WithTLS(&tls.Config{ClientAuth: tls.RequireAndVerifyClientCert})(&m.node.Options.CommonOptions)
-		_, rejection := m.identify(httptest.NewRequest(http.MethodGet, "/", nil), IfVerified)
+		_, rejection, _ := m.identify(httptest.NewRequest(http.MethodGet, "/", nil), IfVerified)
 		if strict {
 			testkit.WantError(t, "request to a strict node", rejection, rpcerr.Unauthenticated, rpcerr.ExecutedNo)
 		} else if got := m.SecurityWarnings(); rejection != nil || !slices.Contains(got, config.CertificateBypassed) {
@@ -77,7 +77,7 @@ func TestRequestThatBypassesClientCertificates(t *testing.T) {
 func TestCallerMatchesOnlyItsOwnRequest(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.Header.Set("Authorization", "Bearer member")
-	caller, _, rejection := newNodeManager("member").Authenticate(r, IfRequired)
+	caller, _, rejection := newNodeManager("member").Authenticate(r, IfConfigured)
 	if rejection != nil || !caller.MatchesRequest(r) {
 		t.Fatalf("got %v, want a caller that matches its request", rejection)
 	}

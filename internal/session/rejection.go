@@ -21,18 +21,42 @@ const maxRejectionLogs = 16
 // rejectCredentials logs an authenticator's error, notifies observers, and returns the rejection for the peer at
 // addr.
 func (m *Manager) rejectCredentials(ctx context.Context, addr string, err error) *rpcerr.Error {
-	log := m.node.Log.DebugContext
-	if m.isNewRejection(addr, err) {
-		log = m.node.Log.WarnContext
-	}
-	log(ctx, "credentials rejected (logged at most once an hour)",
-		"peer", addr, "err", logging.TruncateTo(err.Error(), maxRejectionBytes))
+	m.logRejection(ctx, addr, err)
 	rejection := rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "invalid credentials")
 	if errors.Is(err, hook.ErrCannotVerify) {
 		rejection = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "cannot verify credentials now; retry later")
 	}
 	m.node.ReportRejection(ctx, hook.Event{Peer: addr, Err: m.publicCause(err)}, "", rejection)
 	return rejection
+}
+
+// missingToken returns the rejection of a peer that has the credentials c, and wants something without having sent a token.
+// Only now is certificateErr logged, because until then the certificate may have been meant to accompany a token. message is
+// for a peer whose certificate the authenticator has not seen.
+func (m *Manager) missingToken(ctx context.Context, c *hook.Credentials, certificateErr error, message string) *rpcerr.Error {
+	switch o := &m.node.Options; {
+	case certificateErr != nil:
+		m.logRejection(ctx, c.RemoteAddr, certificateErr)
+		message = "the client certificate identifies no known caller, and there is no token"
+		if o.AuthenticatesByAccessFile() { // its errors name only the peer's own certificate
+			message += ": " + logging.TruncateTo(rootCauses(certificateErr), maxRejectionBytes)
+		}
+	case o.ClientCAs != nil:
+		message += "; or present a certificate from a CA that the node trusts"
+	case o.AuthenticatesByAccessFile() && hasVerifiedCertificate(c.TLS) && !o.CertificateSuffices():
+		message += "; a certificate is enough only if the node has MPREG_TLS_CLIENT_CA or mpreg.WithClientCAs"
+	}
+	return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "authentication required: %s", message)
+}
+
+// logRejection logs why the authenticator has rejected the peer at addr.
+func (m *Manager) logRejection(ctx context.Context, addr string, err error) {
+	log := m.node.Log.DebugContext
+	if m.isNewRejection(addr, err) {
+		log = m.node.Log.WarnContext
+	}
+	log(ctx, "credentials rejected (logged at most once an hour)",
+		"peer", addr, "err", logging.TruncateTo(err.Error(), maxRejectionBytes))
 }
 
 // isNewRejection reports whether to warn that an authenticator rejected the peer at addr with err, and records the

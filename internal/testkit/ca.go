@@ -58,6 +58,20 @@ func (ca *CA) IssueHost(host string, aliases ...string) (cert, key string) {
 	return cert, key
 }
 
+// Sign returns a certificate with the names and usages of template, which is valid for an hour.
+func (ca *CA) Sign(template x509.Certificate) tls.Certificate { //nolint:gocritic // the copy is completed
+	ca.t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	Must(ca.t, err)
+	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	template.BasicConstraintsValid = true
+	der, err := x509.CreateCertificate(rand.Reader, &template, ca.cert, &key.PublicKey, ca.key)
+	Must(ca.t, err)
+	leaf, err := x509.ParseCertificate(der)
+	Must(ca.t, err)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}
+}
+
 // Trusted returns a configuration that trusts what this CA signs.
 func (ca *CA) Trusted() *tls.Config {
 	roots := x509.NewCertPool()

@@ -1,0 +1,65 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/hook"
+)
+
+// This file shows an operator whether the node_call keys of the access file are in effect.
+
+// trialWarning is a problem for as long as the trial lasts, because the warning in the log is soon forgotten.
+var trialWarning = hook.SecurityWarning{
+	Setting: "node_call_trial",
+	Problem: "node_call is not enforced, because the access file has node_call_trial",
+	Fix:     "delete node_call_trial when the trial logs no more calls that you want to allow",
+}
+
+// limits describes the node_call keys of the node's access file, if it has one.
+func (m *Manager) limits() (limits hook.NodeLimits) {
+	if file := m.node.Options.AccessFile; file != nil {
+		limits = file.Limits()
+	}
+	if !m.node.Options.AuthenticatesByAccessFile() { // the application's authenticator selects entries by name
+		limits.Faults = nil
+	}
+	return limits
+}
+
+// LimitWarnings returns why limits of the access file are not in effect. Unlike the warnings at startup, these do not stop a
+// node with strict security.
+func (m *Manager) LimitWarnings() []hook.SecurityWarning {
+	limits := m.limits()
+	if limits.OnTrial {
+		return slices.Insert(limits.Faults, 0, trialWarning)
+	}
+	return limits.Faults
+}
+
+// NodeEntries implements mpreg.Status.NodeEntries.
+func (m *Manager) NodeEntries() map[string][]string {
+	if m.node.Options.AccessFile == nil {
+		return nil
+	}
+	entries := make(map[string][]string)
+	for _, name := range m.limits().Entries {
+		entries[name] = []string{}
+	}
+	for _, s := range m.snapshot() {
+		p := s.currentPrincipal()
+		if p == nil || !s.peerIsNode() {
+			continue
+		}
+		if p.outdated() { // an idle link keeps its principal for a while after a reload
+			if p, _ = renewAfterReload(context.Background(), p, s.renew); p == nil {
+				continue
+			}
+		}
+		entry, peer := p.identity.Name, s.peer.RemoteHello().Name
+		if i, listed := slices.BinarySearch(entries[entry], peer); !listed {
+			entries[entry] = slices.Insert(entries[entry], i, peer)
+		}
+	}
+	return entries
+}

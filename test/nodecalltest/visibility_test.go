@@ -1,0 +1,78 @@
+package nodecalltest_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
+	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+// withFallback returns a file in which reports has the given pattern, and all other services share an entry.
+func withFallback(top, pattern string) string {
+	return fmt.Sprintf(`%s
+caller = [
+	{ name = "reports", certificate = %q, node = true, node_call = [] },
+	{ name = "services", certificate = "CN=*", node = true },
+]`, top, pattern)
+}
+
+func TestStatusShowsWhetherLimitsApply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		strict := mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.StrictSecurity = true })
+		s := newShop(t, fourServices[:3], withFallback("", "CN=reports,O=Shop"), strict)
+		const missed, matched = "map[reports:[] services:[node-0 node-1]]", "map[reports:[node-1] services:[node-0]]"
+		for _, row := range []struct{ text, entries, problems string }{
+			{"", missed, `node_call of "reports" never applies`},
+			{withFallback("", "CN=reprots"), missed, ""},
+			{withFallback(trial, "CN=reports"), matched, "node_call is not enforced"},
+			{withFallback("", "CN=reports"), matched, ""},
+		} {
+			if row.text != "" {
+				s.reload(row.text)
+			}
+			status := s.Node(billing).Server().Status()
+			var problems string
+			for _, symptom := range status.Symptoms {
+				problems += symptom.Kind + ": " + symptom.Summary
+			}
+			if got := fmt.Sprint(status.NodeEntries); got != row.entries {
+				t.Errorf("%s\ngot the entries %s, want %s", row.text, got, row.entries)
+			}
+			if (problems == "") != (row.problems == "") || problems != "" && !strings.HasPrefix(problems, "security: "+row.problems) {
+				t.Errorf("%s\ngot the problems %q, want %q", row.text, problems, row.problems)
+			}
+		}
+	})
+}
+
+func TestLimitThatNeverAppliesIsLoggedOnce(t *testing.T) {
+	for _, ownAuthenticator := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			name := filepath.Join(t.TempDir(), "access.toml")
+			testkit.Must(t, os.WriteFile(name, []byte(withFallback("", "n/a")), 0o600))
+			file, err := access.Open(name)
+			testkit.Must(t, err)
+			var log testkit.Journal
+			opts, want := file.Options(testkit.Quiet), 1
+			if ownAuthenticator { // the patterns are then placeholders
+				opts[0], want = mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "reports"}, "secret")), 0
+			}
+			c := mpregtest.NewCluster(t, 1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+				return append(opts, mpreg.WithLogger(log.Logger()))
+			}))
+			testkit.Pass(5 * time.Second)
+			logged := strings.Count(strings.Join(log.Take(), "\n"), `protection not in effect: node_call of "reports" never applies`)
+			if listed := len(c.Node(0).Server().Status().Symptoms); logged != want || listed != want {
+				t.Errorf("own authenticator %t: got %d warnings and %d problems, want %d", ownAuthenticator, logged, listed, want)
+			}
+		})
+	}
+}
