@@ -39,6 +39,8 @@ func connectCLI(t *testing.T, e endpoint) sendFunc {
 		"MPREG_URL=" + strings.Join(e.urls, ","),
 		"MPREG_TOKEN=" + e.token,
 		"MPREG_CA=" + e.caFile,
+		"MPREG_TLS_CERT=" + e.cert,
+		"MPREG_TLS_KEY=" + e.key,
 	}}.send
 }
 

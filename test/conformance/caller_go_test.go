@@ -2,6 +2,8 @@ package conformance_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,6 +54,9 @@ func clientFor(ctx context.Context, e endpoint) (*mpreg.Client, error) {
 	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "http://localhost/", http.NoBody)
 	if e.token != "" {
 		r.Header.Set("Authorization", "Bearer "+e.token)
+	}
+	if e.cert != "" {
+		r.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{e.tls.Certificates[0].Leaf}}
 	}
 	return e.node.ClientFor(r)
 }

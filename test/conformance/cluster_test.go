@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"os"
@@ -46,6 +47,7 @@ type settings struct {
 	config   mpreg.Config
 	options  []mpreg.ServerOption
 	pausable bool // see network.pause
+	ownTLS   bool // WithTLS and WithClientCAs replace the certificate files
 }
 
 func startCluster(t *testing.T, p path, s settings) *cluster {
@@ -108,6 +110,12 @@ func (c *cluster) startNode(s settings, withFunctions bool) *node {
 		cfg.TLSCert, cfg.TLSKey, cfg.TLSCA = c.cert, c.key, c.ca.File
 		opts = append(c.accessFile.Options(testkit.Quiet), mpreg.WithToken(nodeToken))
 	}
+	if s.ownTLS {
+		config := c.presenting(cfg.TLSCert, cfg.TLSKey)
+		config.ClientAuth = tls.RequestClientCert
+		cfg.TLSCert, cfg.TLSKey, cfg.TLSCA = "", "", ""
+		opts = append(opts, mpreg.WithTLS(config), mpreg.WithClientCAs(config.RootCAs))
+	}
 	n := newNode(c.owner, cfg, append(opts, s.options...))
 	n.network.pausable = s.pausable
 	if withFunctions {
@@ -119,6 +127,15 @@ func (c *cluster) startNode(s settings, withFunctions bool) *node {
 	n.serve(c.owner)
 	c.nodes = append(c.nodes, n)
 	return n
+}
+
+// presenting returns a configuration that trusts the cluster's CA, and has the certificate in the named files.
+func (c *cluster) presenting(cert, key string) *tls.Config {
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	testkit.Must(c.owner, err)
+	config := c.ca.Trusted()
+	config.Certificates = []tls.Certificate{pair}
+	return config
 }
 
 // awaitCatalogs waits until every node knows the functions of all others.
@@ -160,7 +177,7 @@ func writeAccessFile(t *testing.T, p path, name string) *access.File {
 	}
 	var text []byte
 	for token, rights := range map[string]string{
-		callerToken: "call = " + string(encode(slices.Collect(maps.Keys(allowed)))),
+		callerToken: "certificate = 'CN=holder'\ncall = " + string(encode(slices.Collect(maps.Keys(allowed)))),
 		workerToken: "offer = true",
 		nodeToken:   "node = true",
 	} {

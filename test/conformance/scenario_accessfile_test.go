@@ -3,7 +3,6 @@ package conformance_test
 import (
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -109,8 +108,28 @@ func (c *cell) mutualEndpoint(n *node) endpoint {
 	e.urls = []string{n.URL()}
 	e.node = n.Server
 	e.cert, e.key = c.ca.Issue("worker")
-	pair, err := tls.LoadX509KeyPair(e.cert, e.key)
-	testkit.Must(c, err)
-	e.tls.Certificates = []tls.Certificate{pair}
+	e.tls = c.presenting(e.cert, e.key)
 	return e
+}
+
+func certificateAlone(c *cell) {
+	c.cluster = startCluster(c.T, c.path, settings{ownTLS: true})
+	connectAs := func(name string) {
+		e := c.endpoint("")
+		e.cert, e.key = c.ca.Issue(name)
+		e.tls = c.presenting(e.cert, e.key)
+		c.connect(e)
+	}
+	known, unknown := c.newProbe(), c.newProbe()
+	connectAs("holder")
+	_, running := c.startRunning(call("block", known.key), known)
+	c.wantJSON(running.host.info(running.ctx).Caller, callerToken)
+
+	connectAs("stranger")
+	got := c.do(call("record", unknown.key, nil))
+	c.wantError(got, mpreg.Unauthenticated, no)
+	if !strings.Contains(got.Err.Message, "CN=stranger") {
+		c.Errorf("got %v, want an error that names the certificate", got)
+	}
+	c.wantRuns(unknown, 0)
 }

@@ -165,6 +165,7 @@ var scenarios = []scenario{
 	{"access/reload", replacedToken, "A token that a reload has replaced starts no call, while its running calls continue."},
 	{"access/tenant", tenantAtPermittedReplica, "A call goes to a replica that its caller may use, where the function reads a nested claim."},
 	{"access/node-call", limitedNode, "A function sees which node has called it, and is not executed unless `node_call` permits that node."},
+	{"access/certificate", certificateAlone, "With `WithClientCAs`, a certificate identifies a caller. One without an entry is named in the error."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
 
 	{"credentials/revoked", rejectsCalls(revoke), "A revoked token makes no new calls."},

@@ -153,7 +153,7 @@ func (s *script) do(t *testing.T, op string, args map[string]any) {
 
 // connection returns the arguments with which a script connects to e.
 func (e endpoint) connection(more map[string]any) map[string]any {
-	args := map[string]any{"urls": e.urls, "token": e.token, "ca": e.caFile}
+	args := map[string]any{"urls": e.urls, "token": e.token, "ca": e.caFile, "cert": e.cert, "key": e.key}
 	maps.Copy(args, more)
 	return args
 }

@@ -41,7 +41,7 @@ func startSDKWorker(t *testing.T, s *script, e endpoint, probes *probes) *sdkWor
 	w := &sdkWorker{script: s, node: e.node, probes: probes, proxy: testkit.NewProxy(t, e.urls[0])}
 	w.id = s.add(w.handle)
 	e.urls = []string{w.proxy.URL}
-	s.do(t, "serve", e.connection(map[string]any{"worker": w.id, "marker": w.marker(), "cert": e.cert, "key": e.key}))
+	s.do(t, "serve", e.connection(map[string]any{"worker": w.id, "marker": w.marker()}))
 	t.Cleanup(func() { s.do(t, "stop", map[string]any{"worker": w.id}) })
 	testkit.Eventually(t, "the worker has registered", w.registered)
 	return w

@@ -126,8 +126,8 @@ class AsyncCaller:
     def __init__(self):
         self.clusters, self.running = {}, {}
 
-    async def connect(self, client, urls, token, ca, renew):
-        options = suite.connection_options(token, ca)
+    async def connect(self, client, urls, token, ca, cert, key, renew):
+        options = suite.connection_options(token, ca, cert, key)
         if renew:
             options["token"] = self.token_callback(client)
         self.clusters[client] = self.cluster_type(*urls, **options)

@@ -39,7 +39,7 @@ def connection_options(token, ca, cert="", key=""):
     context = ssl.create_default_context(cafile=ca)
     if cert:
         context.load_cert_chain(cert, key)
-    return {"token": token, "ssl": context}
+    return {"token": token or None, "ssl": context}
 
 
 async def _perform(operations, line):
