@@ -1,15 +1,11 @@
 package access
 
 import (
-	"cmp"
 	"crypto/x509"
 	"fmt"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
-
-	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // This file finds the limits that a service escapes because its certificate gets another entry. Released versions load such
@@ -19,7 +15,7 @@ var (
 	hostPattern    = regexp.MustCompile(`^[\w*-]+(\.[\w*-]+)*$`)
 	addressPattern = regexp.MustCompile(`^\d[\d*]*(\.[\d*]+)+$`)
 	subjectPattern = regexp.MustCompile(`(?i)^\s*CN\s*=\s*\S`)
-	otherAttribute = regexp.MustCompile(`[,;/+]\s*[\w.]+\s*=`)
+	otherAttribute = regexp.MustCompile(`(?i)[,;/+]\s*(CN|O|OU|C|L|ST|DC|UID|street|postalCode|serialNumber|emailAddress)\s*=`)
 	spiffePattern  = regexp.MustCompile(`^[^/]+//[^/\s:@]+(/[^/\s]+)+$`)
 	uriPattern     = regexp.MustCompile(`(?i)^[a-z][a-z\d+.-]*://\S+$`)
 )
@@ -31,7 +27,7 @@ func spellingFix(pattern string) string {
 		return "write a SPIFFE ID with its path and no final slash, or end it with /* for all IDs below"
 	case kind == subjectKind && (!subjectPattern.MatchString(pattern) || otherAttribute.MatchString(pattern)):
 		return "write CN= and the common name without the rest of the subject, or a URI without a prefix"
-	case kind == hostKind && (!hostPattern.MatchString(pattern) || addressPattern.MatchString(pattern)):
+	case kind == "ws://", kind == "wss://", kind == hostKind && (!hostPattern.MatchString(pattern) || addressPattern.MatchString(pattern)):
 		return "write one host name and no address or port, CN= and a common name, or a URI with its scheme, such as spiffe://"
 	case kind != hostKind && kind != subjectKind && !uriPattern.MatchString(pattern):
 		return "begin the URI with its scheme alone, such as spiffe://, and remove any spaces"
@@ -55,12 +51,24 @@ func sampleOf(pattern string) *x509.Certificate {
 	return &sample
 }
 
+// fold returns a pattern that ignores case, spaces and the kind of name, and so matches at least what pattern does.
+func fold(pattern string) string {
+	if hasName(new(x509.Certificate), pattern) { // CN=* matches every certificate
+		return "*"
+	}
+	return strings.ToLower(strings.Join(strings.Fields(pattern), ""))
+}
+
 // checkPattern returns why no certificate gets the entry c, and how to fix that. Both are empty if some certificate does.
 func (p *policy) checkPattern(c *caller) (cause, fix string) {
 	if fix := spellingFix(c.Certificate); fix != "" {
 		return "its certificate pattern matches no valid certificate", fix
 	}
-	if first := p.matchCertificate(sampleOf(c.Certificate)); first != nil && first != c {
+	sample := sampleOf(c.Certificate)
+	first := p.firstCaller(func(other *caller) bool {
+		return other == c || matches(other.folded, c.folded) && hasName(sample, other.Certificate) // the first test only saves time
+	})
+	if first != c {
 		return fmt.Sprintf("the earlier entry %q matches all its certificates", first.Name), fmt.Sprintf("move %q above %q", c.Name, first.Name)
 	}
 	return "", ""
@@ -78,7 +86,7 @@ func (p *policy) doubtAbout(name string) string {
 		}
 	}
 	first := p.firstCaller(func(other *caller) bool {
-		return other == c || strings.Contains(other.Certificate, "*") && (c == nil || competes(other.Certificate, c.Certificate))
+		return other == c || strings.Contains(other.Certificate, "*") && (c == nil || competes(other, c))
 	})
 	if first == c {
 		return ""
@@ -86,30 +94,17 @@ func (p *policy) doubtAbout(name string) string {
 	return fmt.Sprintf("the certificate of %q may get the entry %q, whose pattern has a wildcard; check that certificate", name, first.Name)
 }
 
-// competes reports whether an earlier pattern may take certificates that were meant for a later one. A pattern for a subset of
-// them does not, because it is a deliberate exception.
-func competes(earlier, later string) bool {
-	overlaps := kindOf(earlier) != kindOf(later) || mayOverlap(earlier, later) // a certificate has names of several kinds
-	return overlaps && !isNamed(sampleOf(earlier), later)
+// competes reports whether an earlier entry may take certificates that were meant for a later one. An entry for a subset of them
+// does not, because it is a deliberate exception.
+func competes(earlier, later *caller) bool {
+	kind := kindOf(later.Certificate)
+	sameName := kind == kindOf(earlier.Certificate) && (kind == subjectKind || kind == spiffeKind) // a certificate has only one of each
+	return (!sameName || mayOverlap(earlier.folded, later.folded)) && !isNamed(sampleOf(earlier.Certificate), later.Certificate)
 }
 
-// mayOverlap reports false only if no name matches both patterns, because they begin or end differently.
+// mayOverlap reports false only if no text matches both patterns, because they begin or end differently.
 func mayOverlap(a, b string) bool {
-	literals := func(pattern string) []string {
-		return strings.Split(strings.ToLower(strings.Join(strings.Fields(pattern), "")), "*")
-	}
-	x, y := literals(a), literals(b)
+	x, y := strings.Split(a, "*"), strings.Split(b, "*")
 	endX, endY := x[len(x)-1], y[len(y)-1]
 	return (strings.HasPrefix(x[0], y[0]) || strings.HasPrefix(y[0], x[0])) && (strings.HasSuffix(endX, endY) || strings.HasSuffix(endY, endX))
-}
-
-// checkNodes is decideNodes for an operator, who names services by the entries that were meant for them.
-func (p *policy) checkNodes(nodes []string, function string) verdict {
-	faultOf := func(name string) *hook.SecurityWarning { return cmp.Or(p.nodeEntry(name), new(caller)).fault }
-	hasFault := func(name string) bool { return faultOf(name) != nil }
-	v := p.decideNodes(slices.DeleteFunc(slices.Clone(nodes), hasFault), function)
-	if i := slices.IndexFunc(nodes, hasFault); v.allowed && i >= 0 {
-		v.why = faultOf(nodes[i]).String()
-	}
-	return v
 }

@@ -27,16 +27,17 @@ func openEntries(t *testing.T, patterns ...string) *File {
 func wantFault(t *testing.T, f *File, about any, parts ...string) {
 	t.Helper()
 	_, err := f.Validate()
-	allowed, why := f.CheckNodes("charge", "reports")
-	allowedAsClient, _ := f.Check("reports", "charge")
-	if hasFault := len(parts) > 0; (err != nil) != hasFault || allowed != hasFault || allowedAsClient != hasFault {
-		t.Errorf("%q: got the error %v, and allowed %t and %t, want a fault: %t", about, err, allowed, allowedAsClient, hasFault)
+	if (err != nil) != (len(parts) > 0) {
+		t.Errorf("%q: got the error %v, want one with %q", about, err, parts)
 		return
 	}
 	for _, part := range parts {
-		if !strings.Contains(err.Error(), part) || !strings.Contains(why, part) {
-			t.Errorf("%q: got %q and %q, want both to contain %q", about, err, why, part)
+		if !strings.Contains(err.Error(), part) {
+			t.Errorf("%q: got %q, want it to contain %q", about, err, part)
 		}
+	}
+	if allowed, _ := f.Check("reports", "charge"); allowed { // a program may authorize with it
+		t.Errorf("%q: the entry itself has lost its limit", about)
 	}
 }
 
@@ -45,6 +46,7 @@ func TestMalformedPatternOfLimit(t *testing.T) {
 		"a URI with its scheme": {
 			"example.org/ns/reports/sa/default", "*/sa/reports", "spiffe:/example.org/reports", "urn:shop:reports", "DNS:reports.example.org",
 			"reports.example.org:6747", "reports.example.org.", ".example.org", "a.example.org,b.example.org", " reports", "10.0.0.5", "10.0.*", "büro",
+			"wss://reports:6747", "ws://reports",
 		},
 		"no final slash": {
 			"spiffe://example.org/ns/reports/", "spiffe://example.org", "spiffe://example.org*", "spiffe:///reports", "SPIFFE://example.org//reports",
@@ -60,7 +62,7 @@ func TestMalformedPatternOfLimit(t *testing.T) {
 		}
 	}
 	for _, pattern := range []string{
-		"reports", "*.reports.svc", "Reports_1.example.org", "10-0-0-5.shop.pod", "*reports*", "1.example", "CN=reports", " cn = Reports, Inc.", "CN=*", "CN=a/b",
+		"reports", "*.reports.svc", "Reports_1.example.org", "10-0-0-5.shop.pod", "*reports*", "1.example", "CN=reports", " cn = Reports, Inc.", "CN=*", "CN=a/env=b",
 		"CN=spiffe://example.org/reports", "spiffe://example.org/*", "Spiffe://*/ns/*/sa/reports", "https://example.org/", "https://example.org/id?service=reports",
 	} {
 		wantFault(t, openEntries(t, pattern), pattern)
@@ -85,11 +87,13 @@ func TestEarlierPatternBeforeLimit(t *testing.T) {
 		{"*.svc", namespace, competes},
 		{"spiffe://example.org/*", "*.reports.svc", competes},
 		{"cn = *-eu", "CN=reports-*", competes},
-		{"reports-*", "*.example.org", competes},
+		{"*.cluster.local", "*.shop.svc", competes}, // a certificate can have both names
+		{"CN=reports-*", "CN=*-eu", competes},
 		{"spiffe://example.org/ns/shop/*", namespace, harmless},
 		{"spiffe://example.org/ns/reports/sa/admin-*", namespace, harmless},
 		{"spiffe://example.org/ns/reports/sa/admin", namespace, harmless},
-		{"*.shop.svc", "*.reports.svc", harmless},
+		{"*.shop.svc", "*.svc", harmless},
+		{"CN=*-eu", "CN=*-us", harmless},
 		{"CN=pay-*", "CN=*", harmless},
 		{"CN=ops", namespace, harmless},
 	} {
@@ -105,11 +109,13 @@ func TestEarlierPatternBeforeLimit(t *testing.T) {
 	}
 }
 
-func TestDenialByAnotherLimitStands(t *testing.T) {
-	f, err := Open(file(t, nodeEntry("search", "node_call = []")+nodeEntry("reports,O=Shop", "node_call = []")))
+func TestCallListDoesNotLimitNode(t *testing.T) {
+	f, err := Open(file(t, nodeEntry("open", "call = ['list']")+nodeEntry("limited", "node_call = []")))
 	testkit.Must(t, err)
-	if allowed, why := f.CheckNodes("charge", "reports,O=Shop", "search"); allowed || !strings.Contains(why, `"search" may not`) {
-		t.Errorf("got %t (%s), want the denial of search", allowed, why)
+	for name, warns := range map[string]bool{"open": true, "limited": false} {
+		if allowed, why := f.Check(name, "charge"); allowed || strings.Contains(why, "only node_call limits a node") != warns {
+			t.Errorf("%s: got %t (%s), want a denial with a warning: %t", name, allowed, why, warns)
+		}
 	}
 }
 
@@ -142,13 +148,13 @@ func TestSPIFFEIDNeedsLeafWithOneURI(t *testing.T) {
 		certificate := withURI(t, id)
 		certificate.DNSNames = []string{"reports.svc"}
 		spoil(certificate)
-		for limit, want := range map[string]string{"": "hosts", "node_call = []": ""} {
-			f, err := Open(file(t, "[[caller]]\nname = 'reports'\nnode = true\ncertificate = '"+id+"'\n"+limit+
-				"\n[[caller]]\nname = 'hosts'\nnode = true\ncertificate = '*.svc'"))
+		const byID, byHost = "{ name = 'id', certificate = '" + id + "' },", "{ name = 'hosts', certificate = '*.svc' },"
+		for entries, want := range map[string]string{byHost + byID: "hosts", byID + byHost: ""} {
+			f, err := Open(file(t, "caller = ["+entries+"]"))
 			testkit.Must(t, err)
 			got, _, _, err := f.CheckCertificate(certificate)
 			if got != want || want == "" && !strings.Contains(fmt.Sprint(err), "a SPIFFE ID does not count") {
-				t.Errorf("%s, with %q: got the entry %q and %v, want %q", name, limit, got, err, want)
+				t.Errorf("%s, with %q: got the entry %q and %v, want %q", name, entries, got, err, want)
 			}
 		}
 		if len(certificate.URIs) == 2 && !isNamed(certificate, "https://example.org/*") {

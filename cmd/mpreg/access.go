@@ -20,7 +20,7 @@ type accessCheck struct {
 	Fun         string   `arg:"" optional:"" help:"Function name. Optional with --certificate."`
 	As          string   `placeholder:"NAME" help:"Name of the client or worker, as listed in the access file."`
 	Via         []string `sep:"none" placeholder:"NAME" help:"Name of a node that makes or passes on the call, as listed in the access file. Repeatable."`
-	Certificate string   `placeholder:"FILE" help:"PEM certificate of a client or node. Shows which entry it gets, and checks the call under that entry."`
+	Certificate string   `placeholder:"FILE" help:"PEM certificate of a client or node. Shows which entry it gets, and checks the call under that entry. Its issuer, expiry and usage are not checked."`
 	Loc         []string `aliases:"at" sep:"none" placeholder:"L" help:"Loc (label) of the registration or its node. Repeatable. Alias: --at."`
 	format
 }
@@ -77,6 +77,11 @@ func (c *accessCheck) Run(std stdio) error {
 	for _, text := range warnings {
 		_ = c.print(std.err, map[string]string{"warning": text}, "mpreg: warning: "+text) // there is nowhere to report a failure
 	}
+	return c.report(std, result, allowed, why)
+}
+
+// report prints the decision, in JSON as part of result. A denial is an error.
+func (c *accessCheck) report(std stdio, result map[string]any, allowed bool, why string) (err error) {
 	if allowed || c.Output == "json" {
 		result["allowed"], result["why"] = allowed, why
 		err = c.print(std.out, result, "allowed: "+why)
@@ -101,7 +106,7 @@ func (c *accessCheck) identify(std stdio, file *access.File, result map[string]a
 	entry, isNode, permissions, err := file.CheckCertificate(certificates[0])
 	switch {
 	case err != nil:
-		return fmt.Errorf("denied: %w", err)
+		return c.report(std, result, false, err.Error())
 	case isNode:
 		c.Via = slices.Insert(c.Via, 0, entry)
 	case c.As != "":

@@ -5,7 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -94,6 +96,10 @@ func TestAccessCheckOfCertificates(t *testing.T) {
 		{ops + reports, "--certificate ops.pem list", exitOK, opsEntry + `allowed: "ops" may call list` + "\n", ""},
 		{ops + reports, "--certificate ops.pem --as ops list", exitUsage, "", "omit --as"},
 		{ops + reports, "--certificate stranger.pem", exitFailed, "", "no entry of the access file matches the certificate CN=stranger or stranger"},
+		{
+			ops, "--certificate stranger.pem -o json", exitFailed,
+			`{"allowed":false,"why":"no entry of the access file matches the certificate CN=stranger or stranger"}` + "\n", "denied",
+		},
 		{ops + reports, "--certificate ops-key.pem", exitUsage, "", "ops-key.pem contains no certificate"},
 		{ops + reports, "--certificate missing.pem", exitUsage, "", "missing.pem"},
 		{ops + reports, "--via reports", exitUsage, "", "name the function"},
@@ -111,6 +117,30 @@ func TestAccessCheckOfCertificates(t *testing.T) {
 		got := execute(t.Context(), "", append([]string{"access", "check", "access.toml"}, strings.Fields(row.args)...)...)
 		if got != (outcome{row.status, row.out, got.err}) || !strings.Contains(got.err, row.err) || (got.err == "") != (row.err == "") {
 			t.Errorf("%s: got %+v, want %d, %q and errors with %q", row.args, got, row.status, row.out, row.err)
+		}
+	}
+}
+
+func TestStatusListsEntries(t *testing.T) {
+	s := status{
+		NodeEntries:    map[string][]string{"": {"old"}, "batch": {}, "reports": {"r1"}, "services": {"s1", "s2"}},
+		LimitedEntries: []string{"batch", "reports"},
+	}
+	const want = "entry (unidentified): old entry batch (node_call): no connected node entry reports (node_call): r1 entry services: s1, s2"
+	if got := strings.Join(strings.Fields(string(s.text(time.Now()))), " "); !strings.Contains(got, want) {
+		t.Errorf("got %q, want it to contain %q", got, want)
+	}
+}
+
+func TestHintsAboutCertificates(t *testing.T) {
+	for message, want := range map[string]string{
+		"no entry of the access file matches the certificate CN=a, and there is no token": "give the certificate an entry",
+		"a client certificate signed by a trusted CA is required":                         "client CAs issued a.pem",
+	} {
+		failure := callFailure{target: new(target)}
+		failure.target.TLSCert = "a.pem"
+		if got := failure.credentialsHint(&mpreg.Error{Message: message}); !strings.Contains(got, want) {
+			t.Errorf("%s: got the hint %q, want %q", message, got, want)
 		}
 	}
 }

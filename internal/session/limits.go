@@ -37,13 +37,13 @@ func (m *Manager) LimitWarnings() []hook.SecurityWarning {
 	return limits.Faults
 }
 
-// NodeEntries implements mpreg.Status.NodeEntries.
-func (m *Manager) NodeEntries() map[string][]string {
+// NodeEntries returns the fields NodeEntries and LimitedEntries of mpreg.Status.
+func (m *Manager) NodeEntries() (entries map[string][]string, limited []string) {
 	if m.node.Options.AccessFile == nil {
-		return nil
+		return nil, nil
 	}
-	entries := make(map[string][]string)
-	for _, name := range m.limits().Entries {
+	entries, limited = make(map[string][]string), m.limits().Entries
+	for _, name := range limited {
 		entries[name] = []string{}
 	}
 	for _, s := range m.snapshot() {
@@ -61,5 +61,5 @@ func (m *Manager) NodeEntries() map[string][]string {
 			entries[entry] = slices.Insert(entries[entry], i, peer)
 		}
 	}
-	return entries
+	return entries, limited
 }

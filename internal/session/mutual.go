@@ -29,7 +29,7 @@ import (
 const anonymousToken = "anonymous"
 
 var (
-	errNoCertificate = errors.New("no certificate from a CA that is trusted for clients")
+	errNoCertificate = errors.New("no certificate from a CA that is trusted for clients, or one for servers only")
 	errAnonymous     = errors.New("a node with strict security does not accept the token \"anonymous\"")
 	errNoToken       = errors.New("no token")
 	errNotNode       = errors.New("the credentials do not allow joining as a node")

@@ -31,16 +31,17 @@ func (m *Manager) rejectCredentials(ctx context.Context, addr string, err error)
 }
 
 // missingToken returns the rejection of a peer that has the credentials c, and wants something without having sent a token.
-// Only now is certificateErr logged, because until then the certificate may have been meant to accompany a token. message is
-// for a peer whose certificate the authenticator has not seen.
+// Only now is certificateErr logged, because until then the certificate may have been meant to accompany a token. message says
+// how to send one.
 func (m *Manager) missingToken(ctx context.Context, c *hook.Credentials, certificateErr error, message string) *rpcerr.Error {
 	switch o := &m.node.Options; {
 	case certificateErr != nil:
 		m.logRejection(ctx, c.RemoteAddr, certificateErr)
-		message = "the client certificate identifies no known caller, and there is no token"
+		cause := "the client certificate identifies no known caller"
 		if o.AuthenticatesByAccessFile() { // its errors name only the peer's own certificate
-			message += ": " + logging.TruncateTo(rootCauses(certificateErr), maxRejectionBytes)
+			cause = logging.TruncateTo(rootCauses(certificateErr), maxRejectionBytes)
 		}
+		message = cause + ", and there is no token; " + message
 	case o.ClientCAs != nil:
 		message += "; or present a certificate from a CA that the node trusts"
 	case o.AuthenticatesByAccessFile() && hasVerifiedCertificate(c.TLS) && !o.CertificateSuffices():

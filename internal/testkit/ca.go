@@ -59,7 +59,7 @@ func (ca *CA) IssueHost(host string, aliases ...string) (cert, key string) {
 }
 
 // Sign returns a certificate with the names and usages of template, which is valid for an hour.
-func (ca *CA) Sign(template x509.Certificate) tls.Certificate { //nolint:gocritic // the copy is completed
+func (ca *CA) Sign(template x509.Certificate) tls.Certificate {
 	ca.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	Must(ca.t, err)

@@ -123,7 +123,7 @@ func (c *securingCluster) start(i int) *securingNode {
 	testkit.Must(c.t, err)
 	if guideServices[i] == "billing" {
 		sender := func(ctx context.Context) string {
-			time.Sleep(50 * time.Millisecond) // so that every restart finds calls in progress
+			testkit.Pass(50 * time.Millisecond) // so that every restart finds calls in progress
 			return mpreg.InfoFromContext(ctx).Sender
 		}
 		server.MustRegister("charge", sender)

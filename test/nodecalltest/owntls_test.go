@@ -226,9 +226,13 @@ func TestClientCAsWithoutEffect(t *testing.T) {
 	s := newSite(t)
 	requesting := s.tlsOf(s.ca, "billing")
 	requesting.ClientAuth = tls.RequestClientCert
+	cert, key := s.ca.Issue("billing")
+	files, err := mpreg.TLSFromFiles(mpreg.TLSFiles{Cert: cert, Key: key, ClientCA: s.foreign.File})
+	testkit.Must(t, err)
 	for want, opt := range map[string]mpreg.ServerOption{
-		"requests no client certificate":  mpreg.WithLogger(testkit.Quiet),
-		"nothing checks the certificates": mpreg.WithTLS(requesting),
+		"both by WithClientCAs and by a file": files,
+		"requests no client certificate":      mpreg.WithLogger(testkit.Quiet),
+		"nothing checks the certificates":     mpreg.WithTLS(requesting),
 	} {
 		_, err := mpreg.NewServer(mpreg.Config{StrictSecurity: true}, opt, mpreg.WithClientCAs(s.ca.Trusted().RootCAs))
 		if !strings.Contains(fmt.Sprint(err), want) {
@@ -252,4 +256,16 @@ func TestRejectedCertificateIsNamed(t *testing.T) {
 		}
 	}
 	s.log.Await(t, names)
+}
+
+func TestTokenFileDoesNotBlameTheCertificate(t *testing.T) {
+	s := newSite(t)
+	cfg := mpreg.Config{TLSClientCA: s.ca.File, TokenFile: filepath.Join(t.TempDir(), "token")}
+	cfg.TLSCert, cfg.TLSKey = s.ca.Issue("node")
+	testkit.Must(t, os.WriteFile(cfg.TokenFile, []byte("secret"), 0o600))
+	node := nodetest.Serve(t, cfg, mpreg.WithLogger(testkit.Quiet))
+	_, err := nodetest.Connect(t, node.URL(), mpreg.WithTLS(s.tlsOf(s.ca, "ops"))).Call(t.Context(), "echo", 1)
+	if text := fmt.Sprint(err); !strings.Contains(text, "no token was presented") || strings.Contains(text, "certificate") {
+		t.Errorf("got %v, want an error that only asks for the token", err)
+	}
 }

@@ -40,7 +40,7 @@ func randomFile(r *rand.Rand) string {
 	const open, limited = "node = true", "node = true\nnode_call = ['quote']"
 	entries := []string{entry("reports", patternFor(r, "reports"), limited), entry("shop", patternFor(r, "shop"), pick(r, open, open, limited))}
 	for i := range r.IntN(3) {
-		group := pick(r, "spiffe://example.org/*", "spiffe://*/ns/*/sa/default", "spiffe://example.org/ns/s*", "*.svc", "pod.*", "CN=*", "CN=*s", "CN=s*")
+		group := pick(r, "spiffe://example.org/*", "spiffe://*/ns/*/sa/default", "spiffe://example.org/ns/s*", "*.svc", "*.local", "pod.*", "CN=*", "CN=*s", "CN=s*")
 		entries = append(entries, entry(fmt.Sprint("group-", i), group, pick(r, open, open, limited, "call = ['*']")))
 	}
 	r.Shuffle(len(entries), func(i, j int) { entries[i], entries[j] = entries[j], entries[i] })
@@ -51,7 +51,7 @@ func randomFile(r *rand.Rand) string {
 func randomCertificate(r *rand.Rand) x509.Certificate {
 	c := x509.Certificate{
 		Subject:  pkix.Name{CommonName: "reports", Organization: []string{"Shop"}},
-		DNSNames: []string{"pod.reports.svc"},
+		DNSNames: []string{"pod.reports.svc", "pod.reports.svc.cluster.local"},
 		URIs:     []*url.URL{{Scheme: "spiffe", Host: "example.org", Path: "/ns/reports/sa/default"}},
 	}
 	switch r.IntN(8) {

@@ -46,6 +46,9 @@ func TestStatusShowsWhetherLimitsApply(t *testing.T) {
 			if got := fmt.Sprint(status.NodeEntries); got != row.entries {
 				t.Errorf("%s\ngot the entries %s, want %s", row.text, got, row.entries)
 			}
+			if got := fmt.Sprint(status.LimitedEntries); got != "[reports]" {
+				t.Errorf("%s\ngot the limited entries %s, want reports", row.text, got)
+			}
 			if (problems == "") != (row.problems == "") || problems != "" && !strings.HasPrefix(problems, "security: "+row.problems) {
 				t.Errorf("%s\ngot the problems %q, want %q", row.text, problems, row.problems)
 			}
