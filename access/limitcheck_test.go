@@ -96,6 +96,7 @@ func TestEarlierPatternBeforeLimit(t *testing.T) {
 		{"CN=*-eu", "CN=*-us", harmless},
 		{"CN=pay-*", "CN=*", harmless},
 		{"CN=ops", namespace, harmless},
+		{"CN=Reports*", "CN=reports-*", competes}, // common names are case-sensitive, so it does not cover them
 	} {
 		f := openEntries(t, row.earlier, row.limited)
 		if row.relation == covers {

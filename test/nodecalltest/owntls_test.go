@@ -255,7 +255,7 @@ func TestRejectedCertificateIsNamed(t *testing.T) {
 			t.Errorf("%s: got %q, want %q without the file's name", transport, got, names)
 		}
 	}
-	s.log.Await(t, names)
+	s.log.Await(t, "err="+s.rules+": "+names)
 }
 
 func TestTokenFileDoesNotBlameTheCertificate(t *testing.T) {

@@ -34,6 +34,7 @@ func TestStatusShowsWhetherLimitsApply(t *testing.T) {
 			{withFallback("", "CN=reprots"), missed, ""},
 			{withFallback(trial, "CN=reports"), matched, "node_call is not enforced"},
 			{withFallback("", "CN=reports"), matched, ""},
+			{`caller = [{ name = "reports", certificate = "CN=reports", node = true, node_call = [] }]`, "map[reports:[node-1]]", ""},
 		} {
 			if row.text != "" {
 				s.reload(row.text)
