@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // JWT returns an authenticator that accepts JSON Web Tokens with the given issuer and audience.
@@ -53,7 +54,11 @@ func Certificate(name string, identity mpreg.Identity) mpreg.Authenticator {
 			return mpreg.Identity{}, errors.New("no client certificate presented")
 		}
 		if shown := c.TLS.PeerCertificates[0]; !isNamed(shown, name) {
-			return mpreg.Identity{}, fmt.Errorf("certificate %s does not match %s", describeCertificate(shown), name)
+			err := fmt.Errorf("certificate %s does not match %s", describeCertificate(shown), name)
+			if hasName(shown, name) {
+				err = fmt.Errorf("%w; %w", err, hook.ErrInvalidSVID)
+			}
+			return mpreg.Identity{}, err
 		}
 		return identity, nil
 	}

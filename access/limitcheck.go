@@ -13,7 +13,7 @@ import (
 
 var (
 	hostPattern    = regexp.MustCompile(`^[\w*-]+(\.[\w*-]+)*$`)
-	addressPattern = regexp.MustCompile(`^\d[\d*]*(\.[\d*]+)+$`)
+	addressPattern = regexp.MustCompile(`^\d+\.\d+(\.[\d*]+)+$`)
 	subjectPattern = regexp.MustCompile(`(?i)^\s*CN\s*=\s*\S`)
 	otherAttribute = regexp.MustCompile(`(?i)[,;/+]\s*(CN|O|OU|C|L|ST|DC|UID|street|postalCode|serialNumber|emailAddress)\s*=`)
 	spiffePattern  = regexp.MustCompile(`^[^/]+//[^/\s:@]+(/[^/\s]+)+$`)
@@ -62,7 +62,7 @@ func fold(pattern string) string {
 // checkPattern returns why no certificate gets the entry c, and how to fix that. Both are empty if some certificate does.
 func (p *policy) checkPattern(c *caller) (cause, fix string) {
 	if fix := spellingFix(c.Certificate); fix != "" {
-		return "its certificate pattern matches no valid certificate", fix
+		return "its certificate pattern is malformed", fix
 	}
 	sample := sampleOf(c.Certificate)
 	first := p.firstCaller(func(other *caller) bool {

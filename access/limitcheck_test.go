@@ -62,7 +62,7 @@ func TestMalformedPatternOfLimit(t *testing.T) {
 		}
 	}
 	for _, pattern := range []string{
-		"reports", "*.reports.svc", "Reports_1.example.org", "10-0-0-5.shop.pod", "*reports*", "1.example", "CN=reports", " cn = Reports, Inc.", "CN=*", "CN=a/env=b",
+		"reports", "*.reports.svc", "Reports_1.example.org", "10-0-0-5.shop.pod", "*reports*", "1.*", "CN=reports", " cn = Reports, Inc.", "CN=*", "CN=a/env=b",
 		"CN=spiffe://example.org/reports", "spiffe://example.org/*", "Spiffe://*/ns/*/sa/reports", "https://example.org/", "https://example.org/id?service=reports",
 	} {
 		wantFault(t, openEntries(t, pattern), pattern)

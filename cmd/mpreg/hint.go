@@ -96,9 +96,11 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 	t := f.target
 	switch {
+	case strings.Contains(e.Message, "SPIFFE ID"):
+		return "" // the message has the remedy
 	case strings.Contains(e.Message, "and there is no token"):
 		return "provide a token with --token-file, or give the certificate an entry in the node's access file or authenticator"
-	case t.TLSCert != "" && strings.Contains(e.Message, " CA"):
+	case t.TLSCert != "" && (strings.Contains(e.Message, "trusted CA") || strings.Contains(e.Message, "from a CA")):
 		return "check that one of the node's client CAs issued " + t.TLSCert + " and, if the node is mounted, that its server requests certificates"
 	case strings.Contains(e.Message, "client certificate"):
 		return "pass a client certificate with --tls-cert and --tls-key; mpreg cert --client NAME creates one in the CA's directory"

@@ -146,7 +146,7 @@ func (s *session) cannotRecognizeNodes(ctx context.Context, err error) bool {
 		return true
 	}
 	_, ownErr := m.identifyNode(ctx, s.credentialsAsCaller(node.Options.Token(node.Log), s.ownTLS()))
-	if ownErr == nil {
+	if ownErr == nil || errors.Is(ownErr, hook.ErrInvalidSVID) { // the authenticator has recognized the certificate, if only to reject it
 		m.recognizesNodes.Store(true)
 		return false
 	}

@@ -42,10 +42,10 @@ func (m *Manager) missingToken(ctx context.Context, c *hook.Credentials, certifi
 			cause = logging.TruncateTo(rootCauses(certificateErr), maxRejectionBytes)
 		}
 		message = cause + ", and there is no token; " + message
-	case o.ClientCAs != nil:
-		message += "; or present a certificate from a CA that the node trusts"
+	case o.ClientCAs != nil && !hasVerifiedCertificate(c.TLS) && o.AuthenticatesByAccessFile():
+		message = "there is no token, and no certificate from a CA that the node trusts; " + message
 	case o.AuthenticatesByAccessFile() && hasVerifiedCertificate(c.TLS) && !o.CertificateSuffices():
-		message += "; a certificate is enough only if the node has MPREG_TLS_CLIENT_CA or mpreg.WithClientCAs"
+		message = "a certificate can replace the token only if the node has MPREG_TLS_CLIENT_CA or mpreg.WithClientCAs; " + message
 	}
 	return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "authentication required: %s", message)
 }

@@ -6,14 +6,19 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/pem"
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
@@ -86,5 +91,34 @@ func TestHandlerVerifiesItsCallerOnce(t *testing.T) {
 	}
 	if body := get("stranger").Body.String(); !strings.Contains(body, "identifies no known caller") || strings.Contains(body, "private") {
 		t.Errorf("got %q, want a rejection without the authenticator's text", body)
+	}
+}
+
+// A node whose authenticator rejects the node's own certificate accepts the nodes that it dials unchecked. An invalid SPIFFE ID
+// must not lead there.
+func TestOwnInvalidSVIDExcusesNoDialedNode(t *testing.T) {
+	const pattern = "spiffe://example.org/nodes/*"
+	for _, byFile := range []bool{true, false} {
+		s := newSite(t)
+		testkit.Must(t, os.WriteFile(s.rules, []byte("caller = [{ name = 'nodes', node = true, certificate = '"+pattern+"' }]"), 0o600))
+		file, err := access.Open(s.rules)
+		testkit.Must(t, err)
+		opts := file.Options(testkit.Quiet)
+		if !byFile {
+			opts = []mpreg.ServerOption{mpreg.WithAuthenticator(mpreg.AnyOf(access.Certificate(pattern, mpreg.Identity{Node: true})))}
+		}
+		stranger := mpreg.Config{TLSClientCA: s.ca.File}
+		stranger.TLSCert, stranger.TLSKey = s.ca.Issue("stranger")
+		seed := nodetest.Serve(t, stranger, mpreg.WithLogger(testkit.Quiet))
+
+		own := s.ca.Sign(x509.Certificate{URIs: []*url.URL{{Scheme: "spiffe", Host: "example.org", Path: "/nodes/a"}, {Scheme: "urn", Opaque: "a"}}})
+		key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey)
+		testkit.Must(t, err)
+		both := filepath.Join(t.TempDir(), "own.pem")
+		testkit.Must(t, os.WriteFile(both, append(
+			pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Leaf.Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...), 0o600))
+		nodetest.Serve(t, mpreg.Config{Peers: []string{seed.URL()}, TLSCert: both, TLSKey: both, TLSCA: s.ca.File, TLSClientCA: s.ca.File},
+			append(opts, mpreg.WithLogger(s.log.Logger()))...)
+		s.log.Await(t, "credentials of a dialed node rejected")
 	}
 }
