@@ -23,7 +23,7 @@ var notCounters = []string{
 	"Controller.pool", "Quota.accountCounts",
 
 	// Statistics and sequence numbers.
-	"resultBudget.sizes", "account.forecast", "account.round",
+	"resultBudget.sizes", "account.forecast", "account.round", "ResultWatch.mean",
 	"Queue.service", "Queue.arrivals", "Queue.untilProbe", "callers.untilDecay", "caller.cancelScore",
 }
 
