@@ -98,8 +98,8 @@ func (p *policy) doubtAbout(name string) string {
 // does not, because it is a deliberate exception.
 func competes(earlier, later *caller) bool {
 	kind := kindOf(later.Certificate)
-	sameName := kind == kindOf(earlier.Certificate) && (kind == subjectKind || kind == spiffeKind) // a certificate has only one of each
-	return (!sameName || mayOverlap(earlier.folded, later.folded)) && !isNamed(sampleOf(earlier.Certificate), later.Certificate)
+	singleName := kind == kindOf(earlier.Certificate) && (kind == subjectKind || kind == spiffeKind) // a certificate has only one of each
+	return (!singleName || mayOverlap(earlier.folded, later.folded)) && !isNamed(sampleOf(earlier.Certificate), later.Certificate)
 }
 
 // mayOverlap reports false only if no text matches both patterns, because they begin or end differently.

@@ -27,6 +27,18 @@ func (m *Manager) limits() (limits hook.NodeLimits) {
 	return limits
 }
 
+// logNewFaults returns why limits of the access file never apply. It logs the faults that the previous version of the file did
+// not have, so that a file which is rewritten often does not repeat them.
+func (m *Manager) logNewFaults(previous []hook.SecurityWarning) []hook.SecurityWarning {
+	faults := m.limits().Faults
+	for _, fault := range faults {
+		if !slices.Contains(previous, fault) {
+			fault.Log(m.node.Log)
+		}
+	}
+	return faults
+}
+
 // LimitWarnings returns why limits of the access file are not in effect. Unlike the warnings at startup, these do not stop a
 // node with strict security.
 func (m *Manager) LimitWarnings() []hook.SecurityWarning {

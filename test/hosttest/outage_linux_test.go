@@ -117,7 +117,7 @@ func TestDownloadSurvivesOutage(t *testing.T) {
 			return bytes
 		}
 		client := home.role("download", server.url())
-		until(t, "the download is under way", func() (string, bool) {
+		until(t, "the download is in progress", func() (string, bool) {
 			bytes := sent()
 			return fmt.Sprint(bytes, " bytes"), bytes >= uplinkRate
 		})

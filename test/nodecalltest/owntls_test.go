@@ -163,6 +163,14 @@ func TestNodesWithOwnTLSEnforceLimits(t *testing.T) {
 				testkit.Must(t, err)
 				_, err = limited.Client().Call(t.Context(), "charge", "")
 				testkit.WantError(t, "reports charges", err, mpreg.PermissionDenied, mpreg.ExecutedNo)
+
+				graph := mpreg.NewRequest()
+				graph.Add("charge", graph.Add("quote"))
+				_, err = shop.Client().Do(t.Context(), graph)
+				testkit.Must(t, err)
+				if _, err = limited.Client().Do(t.Context(), graph); !errors.Is(err, mpreg.PermissionDenied) {
+					t.Errorf("reports charges in a call graph: got %v, want permission_denied", err)
+				}
 			})
 		}
 	}

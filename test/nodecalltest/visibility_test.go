@@ -73,6 +73,8 @@ func TestLimitThatNeverAppliesIsLoggedOnce(t *testing.T) {
 				return append(opts, mpreg.WithLogger(log.Logger()))
 			}))
 			testkit.Pass(5 * time.Second)
+			testkit.Must(t, os.WriteFile(name, []byte(withFallback("# rewritten", "n/a")), 0o600))
+			testkit.Pass(5 * time.Second)
 			logged := strings.Count(strings.Join(log.Take(), "\n"), `protection not in effect: node_call of "reports" never applies`)
 			if listed := len(c.Node(0).Server().Status().Symptoms); logged != want || listed != want {
 				t.Errorf("own authenticator %t: got %d warnings and %d problems, want %d", ownAuthenticator, logged, listed, want)
