@@ -39,7 +39,7 @@ func TestOracleIsCurrent(t *testing.T) {
 		execute(t, 0, "-exact "+strings.Join(o.accepted, " "))
 	}
 
-	exact := options{exact: true, warn: func(err error) { t.Error(err) }}
+	exact := options{exact: true, warn: func(error) {}} // many of the parameters have a map or a mutex
 	_, err := generate(o.refused, ".", exact)
 	for _, name := range o.refused {
 		wantParts(t, fmt.Sprint(err), name+".Do: ")

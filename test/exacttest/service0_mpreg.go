@@ -14,6 +14,10 @@ import (
 // Service0Do defines [Service0.Do] for call graphs and checks.
 const Service0Do mpreg.Def[func(ctx context.Context, seed uint64, a Addr, b *Service0Struct1Mirror, c any) (Service0DoOutput, error)] = "exacttest.Service0.Do"
 
+func init() {
+	exact.Declare(Service0Do, Service0Client.Do)
+}
+
 // RegisterService0 registers the methods of impl with the given locs. For options, use [Service0Registrar].
 func RegisterService0(server *mpreg.Server, impl Service0, locs ...string) error {
 	return Service0Registrar{}.Register(server, impl, locs...)

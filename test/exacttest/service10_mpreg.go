@@ -14,6 +14,10 @@ import (
 // Service10Do defines [Service10.Do] for call graphs and checks.
 const Service10Do mpreg.Def[func(ctx context.Context, seed uint64, a map[string]Service10Struct50Mirror, b *Service10Struct53Mirror, c any) (Service10DoOutput, error)] = "exacttest.Service10.Do"
 
+func init() {
+	exact.Declare(Service10Do, Service10Client.Do)
+}
+
 // RegisterService10 registers the methods of impl with the given locs. For options, use [Service10Registrar].
 func RegisterService10(server *mpreg.Server, impl Service10, locs ...string) error {
 	return Service10Registrar{}.Register(server, impl, locs...)

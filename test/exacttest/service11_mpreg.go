@@ -14,6 +14,10 @@ import (
 // Service11Do defines [Service11.Do] for call graphs and checks.
 const Service11Do mpreg.Def[func(ctx context.Context, seed uint64, a Service11Struct61Mirror, b *Service11Struct62Mirror, c any) (Service11DoOutput, error)] = "exacttest.Service11.Do"
 
+func init() {
+	exact.Declare(Service11Do, Service11Client.Do)
+}
+
 // RegisterService11 registers the methods of impl with the given locs. For options, use [Service11Registrar].
 func RegisterService11(server *mpreg.Server, impl Service11, locs ...string) error {
 	return Service11Registrar{}.Register(server, impl, locs...)

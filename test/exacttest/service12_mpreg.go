@@ -14,6 +14,10 @@ import (
 // Service12Do defines [Service12.Do] for call graphs and checks.
 const Service12Do mpreg.Def[func(ctx context.Context, seed uint64, a [2][]*int, b *Service12Struct64Mirror, c any) (Service12DoOutput, error)] = "exacttest.Service12.Do"
 
+func init() {
+	exact.Declare(Service12Do, Service12Client.Do)
+}
+
 // RegisterService12 registers the methods of impl with the given locs. For options, use [Service12Registrar].
 func RegisterService12(server *mpreg.Server, impl Service12, locs ...string) error {
 	return Service12Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service13Do defines [Service13.Do] for call graphs and checks.
 const Service13Do mpreg.Def[func(ctx context.Context, seed uint64, a Service13Struct74Mirror, b *Service13Struct75Mirror, c any) (Service13DoOutput, error)] = "exacttest.Service13.Do"
 
+func init() {
+	exact.Declare(Service13Do, Service13Client.Do)
+}
+
 // RegisterService13 registers the methods of impl with the given locs. For options, use [Service13Registrar].
 func RegisterService13(server *mpreg.Server, impl Service13, locs ...string) error {
 	return Service13Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service15Do defines [Service15.Do] for call graphs and checks.
 const Service15Do mpreg.Def[func(ctx context.Context, seed uint64, a []float64, b *Service15Struct82Mirror, c any) (Service15DoOutput, error)] = "exacttest.Service15.Do"
 
+func init() {
+	exact.Declare(Service15Do, Service15Client.Do)
+}
+
 // RegisterService15 registers the methods of impl with the given locs. For options, use [Service15Registrar].
 func RegisterService15(server *mpreg.Server, impl Service15, locs ...string) error {
 	return Service15Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service16Do defines [Service16.Do] for call graphs and checks.
 const Service16Do mpreg.Def[func(ctx context.Context, seed uint64, a [2]map[string]any, b *Service16Struct90Mirror, c any) (Service16DoOutput, error)] = "exacttest.Service16.Do"
 
+func init() {
+	exact.Declare(Service16Do, Service16Client.Do)
+}
+
 // RegisterService16 registers the methods of impl with the given locs. For options, use [Service16Registrar].
 func RegisterService16(server *mpreg.Server, impl Service16, locs ...string) error {
 	return Service16Registrar{}.Register(server, impl, locs...)

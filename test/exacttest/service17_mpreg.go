@@ -14,6 +14,10 @@ import (
 // Service17Do defines [Service17.Do] for call graphs and checks.
 const Service17Do mpreg.Def[func(ctx context.Context, seed uint64, a *[2]*int8, b *Service17Struct95Mirror, c any) (Service17DoOutput, error)] = "exacttest.Service17.Do"
 
+func init() {
+	exact.Declare(Service17Do, Service17Client.Do)
+}
+
 // RegisterService17 registers the methods of impl with the given locs. For options, use [Service17Registrar].
 func RegisterService17(server *mpreg.Server, impl Service17, locs ...string) error {
 	return Service17Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service18Do defines [Service18.Do] for call graphs and checks.
 const Service18Do mpreg.Def[func(ctx context.Context, seed uint64, a float64, b *Service18Struct98Mirror, c any) (Service18DoOutput, error)] = "exacttest.Service18.Do"
 
+func init() {
+	exact.Declare(Service18Do, Service18Client.Do)
+}
+
 // RegisterService18 registers the methods of impl with the given locs. For options, use [Service18Registrar].
 func RegisterService18(server *mpreg.Server, impl Service18, locs ...string) error {
 	return Service18Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service20Do defines [Service20.Do] for call graphs and checks.
 const Service20Do mpreg.Def[func(ctx context.Context, seed uint64, a map[ID]Service20BoxSecretMirror, b *Service20Struct110Mirror, c any) (Service20DoOutput, error)] = "exacttest.Service20.Do"
 
+func init() {
+	exact.Declare(Service20Do, Service20Client.Do)
+}
+
 // RegisterService20 registers the methods of impl with the given locs. For options, use [Service20Registrar].
 func RegisterService20(server *mpreg.Server, impl Service20, locs ...string) error {
 	return Service20Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service21Do defines [Service21.Do] for call graphs and checks.
 const Service21Do mpreg.Def[func(ctx context.Context, seed uint64, a int, b *Service21Struct117Mirror, c any) (Service21DoOutput, error)] = "exacttest.Service21.Do"
 
+func init() {
+	exact.Declare(Service21Do, Service21Client.Do)
+}
+
 // RegisterService21 registers the methods of impl with the given locs. For options, use [Service21Registrar].
 func RegisterService21(server *mpreg.Server, impl Service21, locs ...string) error {
 	return Service21Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service23Do defines [Service23.Do] for call graphs and checks.
 const Service23Do mpreg.Def[func(ctx context.Context, seed uint64, a int8, b *Service23Struct123Mirror, c any) (Service23DoOutput, error)] = "exacttest.Service23.Do"
 
+func init() {
+	exact.Declare(Service23Do, Service23Client.Do)
+}
+
 // RegisterService23 registers the methods of impl with the given locs. For options, use [Service23Registrar].
 func RegisterService23(server *mpreg.Server, impl Service23, locs ...string) error {
 	return Service23Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service24Do defines [Service24.Do] for call graphs and checks.
 const Service24Do mpreg.Def[func(ctx context.Context, seed uint64, a Service24Struct127Mirror, b *Service24Struct128Mirror, c any) (Service24DoOutput, error)] = "exacttest.Service24.Do"
 
+func init() {
+	exact.Declare(Service24Do, Service24Client.Do)
+}
+
 // RegisterService24 registers the methods of impl with the given locs. For options, use [Service24Registrar].
 func RegisterService24(server *mpreg.Server, impl Service24, locs ...string) error {
 	return Service24Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service25Do defines [Service25.Do] for call graphs and checks.
 const Service25Do mpreg.Def[func(ctx context.Context, seed uint64, a Service25Struct129Mirror, b *Service25Struct134Mirror, c any) (Service25DoOutput, error)] = "exacttest.Service25.Do"
 
+func init() {
+	exact.Declare(Service25Do, Service25Client.Do)
+}
+
 // RegisterService25 registers the methods of impl with the given locs. For options, use [Service25Registrar].
 func RegisterService25(server *mpreg.Server, impl Service25, locs ...string) error {
 	return Service25Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service26Do defines [Service26.Do] for call graphs and checks.
 const Service26Do mpreg.Def[func(ctx context.Context, seed uint64, a [2]*Service26Struct135Mirror, b *Service26Struct136Mirror, c any) (Service26DoOutput, error)] = "exacttest.Service26.Do"
 
+func init() {
+	exact.Declare(Service26Do, Service26Client.Do)
+}
+
 // RegisterService26 registers the methods of impl with the given locs. For options, use [Service26Registrar].
 func RegisterService26(server *mpreg.Server, impl Service26, locs ...string) error {
 	return Service26Registrar{}.Register(server, impl, locs...)

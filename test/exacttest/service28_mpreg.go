@@ -14,6 +14,10 @@ import (
 // Service28Do defines [Service28.Do] for call graphs and checks.
 const Service28Do mpreg.Def[func(ctx context.Context, seed uint64, a string, b *Service28Struct148Mirror, c any) (Service28DoOutput, error)] = "exacttest.Service28.Do"
 
+func init() {
+	exact.Declare(Service28Do, Service28Client.Do)
+}
+
 // RegisterService28 registers the methods of impl with the given locs. For options, use [Service28Registrar].
 func RegisterService28(server *mpreg.Server, impl Service28, locs ...string) error {
 	return Service28Registrar{}.Register(server, impl, locs...)

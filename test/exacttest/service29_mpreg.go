@@ -16,6 +16,10 @@ const Service29Do mpreg.Def[func(ctx context.Context, seed uint64, a *struct {
 	Value *[2][]byte "json:\"value\""
 }, b *Service29Struct153Mirror, c any) (Service29DoOutput, error)] = "exacttest.Service29.Do"
 
+func init() {
+	exact.Declare(Service29Do, Service29Client.Do)
+}
+
 // RegisterService29 registers the methods of impl with the given locs. For options, use [Service29Registrar].
 func RegisterService29(server *mpreg.Server, impl Service29, locs ...string) error {
 	return Service29Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service2Do defines [Service2.Do] for call graphs and checks.
 const Service2Do mpreg.Def[func(ctx context.Context, seed uint64, a *Service2Struct11Mirror, b *Service2Struct15Mirror, c any) (Service2DoOutput, error)] = "exacttest.Service2.Do"
 
+func init() {
+	exact.Declare(Service2Do, Service2Client.Do)
+}
+
 // RegisterService2 registers the methods of impl with the given locs. For options, use [Service2Registrar].
 func RegisterService2(server *mpreg.Server, impl Service2, locs ...string) error {
 	return Service2Registrar{}.Register(server, impl, locs...)

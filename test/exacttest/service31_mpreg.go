@@ -14,6 +14,10 @@ import (
 // Service31Do defines [Service31.Do] for call graphs and checks.
 const Service31Do mpreg.Def[func(ctx context.Context, seed uint64, a Service31Struct168Mirror, b *Service31Struct171Mirror, c any) (Service31DoOutput, error)] = "exacttest.Service31.Do"
 
+func init() {
+	exact.Declare(Service31Do, Service31Client.Do)
+}
+
 // RegisterService31 registers the methods of impl with the given locs. For options, use [Service31Registrar].
 func RegisterService31(server *mpreg.Server, impl Service31, locs ...string) error {
 	return Service31Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service32Do defines [Service32.Do] for call graphs and checks.
 const Service32Do mpreg.Def[func(ctx context.Context, seed uint64, a Service32Struct174Mirror, b *Service32Struct175Mirror, c any) (Service32DoOutput, error)] = "exacttest.Service32.Do"
 
+func init() {
+	exact.Declare(Service32Do, Service32Client.Do)
+}
+
 // RegisterService32 registers the methods of impl with the given locs. For options, use [Service32Registrar].
 func RegisterService32(server *mpreg.Server, impl Service32, locs ...string) error {
 	return Service32Registrar{}.Register(server, impl, locs...)

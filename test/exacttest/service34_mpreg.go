@@ -14,6 +14,10 @@ import (
 // Service34Do defines [Service34.Do] for call graphs and checks.
 const Service34Do mpreg.Def[func(ctx context.Context, seed uint64, a map[ID][]byte, b *Service34Struct186Mirror, c any) (Service34DoOutput, error)] = "exacttest.Service34.Do"
 
+func init() {
+	exact.Declare(Service34Do, Service34Client.Do)
+}
+
 // RegisterService34 registers the methods of impl with the given locs. For options, use [Service34Registrar].
 func RegisterService34(server *mpreg.Server, impl Service34, locs ...string) error {
 	return Service34Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service36Do defines [Service36.Do] for call graphs and checks.
 const Service36Do mpreg.Def[func(ctx context.Context, seed uint64, a *Service36Struct188Mirror, b *Service36Struct189Mirror, c any) (Service36DoOutput, error)] = "exacttest.Service36.Do"
 
+func init() {
+	exact.Declare(Service36Do, Service36Client.Do)
+}
+
 // RegisterService36 registers the methods of impl with the given locs. For options, use [Service36Registrar].
 func RegisterService36(server *mpreg.Server, impl Service36, locs ...string) error {
 	return Service36Registrar{}.Register(server, impl, locs...)

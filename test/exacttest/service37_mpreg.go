@@ -14,6 +14,10 @@ import (
 // Service37Do defines [Service37.Do] for call graphs and checks.
 const Service37Do mpreg.Def[func(ctx context.Context, seed uint64, a BigInt, b *Service37Struct198Mirror, c any) (Service37DoOutput, error)] = "exacttest.Service37.Do"
 
+func init() {
+	exact.Declare(Service37Do, Service37Client.Do)
+}
+
 // RegisterService37 registers the methods of impl with the given locs. For options, use [Service37Registrar].
 func RegisterService37(server *mpreg.Server, impl Service37, locs ...string) error {
 	return Service37Registrar{}.Register(server, impl, locs...)

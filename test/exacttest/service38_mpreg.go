@@ -14,6 +14,10 @@ import (
 // Service38Do defines [Service38.Do] for call graphs and checks.
 const Service38Do mpreg.Def[func(ctx context.Context, seed uint64, a Service38Struct209Mirror, b *Service38Struct213Mirror, c any) (Service38DoOutput, error)] = "exacttest.Service38.Do"
 
+func init() {
+	exact.Declare(Service38Do, Service38Client.Do)
+}
+
 // RegisterService38 registers the methods of impl with the given locs. For options, use [Service38Registrar].
 func RegisterService38(server *mpreg.Server, impl Service38, locs ...string) error {
 	return Service38Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service39Do defines [Service39.Do] for call graphs and checks.
 const Service39Do mpreg.Def[func(ctx context.Context, seed uint64, a *ID, b *Service39Struct215Mirror, c any) (Service39DoOutput, error)] = "exacttest.Service39.Do"
 
+func init() {
+	exact.Declare(Service39Do, Service39Client.Do)
+}
+
 // RegisterService39 registers the methods of impl with the given locs. For options, use [Service39Registrar].
 func RegisterService39(server *mpreg.Server, impl Service39, locs ...string) error {
 	return Service39Registrar{}.Register(server, impl, locs...)

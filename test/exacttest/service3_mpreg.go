@@ -14,6 +14,10 @@ import (
 // Service3Do defines [Service3.Do] for call graphs and checks.
 const Service3Do mpreg.Def[func(ctx context.Context, seed uint64, a uint64, b *Service3Struct17Mirror, c any) (Service3DoOutput, error)] = "exacttest.Service3.Do"
 
+func init() {
+	exact.Declare(Service3Do, Service3Client.Do)
+}
+
 // RegisterService3 registers the methods of impl with the given locs. For options, use [Service3Registrar].
 func RegisterService3(server *mpreg.Server, impl Service3, locs ...string) error {
 	return Service3Registrar{}.Register(server, impl, locs...)

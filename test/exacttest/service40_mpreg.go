@@ -16,6 +16,10 @@ const Service40Do mpreg.Def[func(ctx context.Context, seed uint64, a any, b *str
 	Value any "json:\"value\""
 }, c any) (Service40DoOutput, error)] = "exacttest.Service40.Do"
 
+func init() {
+	exact.Declare(Service40Do, Service40Client.Do)
+}
+
 // RegisterService40 registers the methods of impl with the given locs. For options, use [Service40Registrar].
 func RegisterService40(server *mpreg.Server, impl Service40, locs ...string) error {
 	return Service40Registrar{}.Register(server, impl, locs...)

@@ -16,6 +16,10 @@ const Service41Do mpreg.Def[func(ctx context.Context, seed uint64, a []any, b *s
 	Value map[string]any "json:\"value\""
 }, c any) (Service41DoOutput, error)] = "exacttest.Service41.Do"
 
+func init() {
+	exact.Declare(Service41Do, Service41Client.Do)
+}
+
 // RegisterService41 registers the methods of impl with the given locs. For options, use [Service41Registrar].
 func RegisterService41(server *mpreg.Server, impl Service41, locs ...string) error {
 	return Service41Registrar{}.Register(server, impl, locs...)

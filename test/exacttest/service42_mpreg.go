@@ -16,6 +16,10 @@ const Service42Do mpreg.Def[func(ctx context.Context, seed uint64, a map[string]
 	Value map[int][2]any "json:\"value\""
 }, c any) (Service42DoOutput, error)] = "exacttest.Service42.Do"
 
+func init() {
+	exact.Declare(Service42Do, Service42Client.Do)
+}
+
 // RegisterService42 registers the methods of impl with the given locs. For options, use [Service42Registrar].
 func RegisterService42(server *mpreg.Server, impl Service42, locs ...string) error {
 	return Service42Registrar{}.Register(server, impl, locs...)

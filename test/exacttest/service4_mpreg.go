@@ -14,6 +14,10 @@ import (
 // Service4Do defines [Service4.Do] for call graphs and checks.
 const Service4Do mpreg.Def[func(ctx context.Context, seed uint64, a Service4BoxSecretMirror, b *Service4Struct21Mirror, c any) (Service4DoOutput, error)] = "exacttest.Service4.Do"
 
+func init() {
+	exact.Declare(Service4Do, Service4Client.Do)
+}
+
 // RegisterService4 registers the methods of impl with the given locs. For options, use [Service4Registrar].
 func RegisterService4(server *mpreg.Server, impl Service4, locs ...string) error {
 	return Service4Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service6Do defines [Service6.Do] for call graphs and checks.
 const Service6Do mpreg.Def[func(ctx context.Context, seed uint64, a ID, b *Service6Struct31Mirror, c any) (Service6DoOutput, error)] = "exacttest.Service6.Do"
 
+func init() {
+	exact.Declare(Service6Do, Service6Client.Do)
+}
+
 // RegisterService6 registers the methods of impl with the given locs. For options, use [Service6Registrar].
 func RegisterService6(server *mpreg.Server, impl Service6, locs ...string) error {
 	return Service6Registrar{}.Register(server, impl, locs...)

@@ -14,6 +14,10 @@ import (
 // Service7Do defines [Service7.Do] for call graphs and checks.
 const Service7Do mpreg.Def[func(ctx context.Context, seed uint64, a Service7Struct36Mirror, b *Service7Struct37Mirror, c any) (Service7DoOutput, error)] = "exacttest.Service7.Do"
 
+func init() {
+	exact.Declare(Service7Do, Service7Client.Do)
+}
+
 // RegisterService7 registers the methods of impl with the given locs. For options, use [Service7Registrar].
 func RegisterService7(server *mpreg.Server, impl Service7, locs ...string) error {
 	return Service7Registrar{}.Register(server, impl, locs...)

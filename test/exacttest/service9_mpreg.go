@@ -14,6 +14,10 @@ import (
 // Service9Do defines [Service9.Do] for call graphs and checks.
 const Service9Do mpreg.Def[func(ctx context.Context, seed uint64, a []Service9Struct47Mirror, b *Service9Struct48Mirror, c any) (Service9DoOutput, error)] = "exacttest.Service9.Do"
 
+func init() {
+	exact.Declare(Service9Do, Service9Client.Do)
+}
+
 // RegisterService9 registers the methods of impl with the given locs. For options, use [Service9Registrar].
 func RegisterService9(server *mpreg.Server, impl Service9, locs ...string) error {
 	return Service9Registrar{}.Register(server, impl, locs...)
