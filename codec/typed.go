@@ -170,15 +170,17 @@ func hasPrefixAt(data []byte, i int, prefix string) bool {
 }
 
 // lookUpField returns the field for a key, or nil if there is none, and the index i of its value. That is declined for
-// a key of a message that only package mpregproto can judge.
-func (t *target) lookUpField(key []byte, i int) (*targetField, int) {
+// a key that only package mpregproto or [decoder.checkForm] can judge.
+func (d *decoder) lookUpField(t *target, key []byte, i int) (*targetField, int) {
 	n, ok := t.byKey[string(key)]
 	switch {
 	case ok:
 	case t.inMessage:
 		return nil, declined
 	default:
-		if n, ok = t.field(key); !ok {
+		if n, ok = t.field(key); !ok && d.embeddedFor(t, key) != "" {
+			return nil, declined
+		} else if !ok {
 			return nil, i
 		}
 	}

@@ -232,7 +232,7 @@ func (d *typedCBORDecoder) key(t *target, next, i int) (f *targetField, end int)
 	if !cborext.ValidText(d.data[start:end]) {
 		return nil, declined
 	}
-	return t.lookUpField(d.data[start:end], end)
+	return d.lookUpField(t, d.data[start:end], end)
 }
 
 // elements decodes the n items at i into an array or a nil slice. Other slices take the general

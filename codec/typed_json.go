@@ -244,5 +244,5 @@ func (d *typedJSONDecoder) key(t *target, i int) (f *targetField, end int) {
 	if i = skipPast(d.data, i, ':'); i < 0 {
 		return nil, declined
 	}
-	return t.lookUpField(text, i)
+	return d.lookUpField(t, text, i)
 }

@@ -31,6 +31,7 @@ func (v Value) Decode(dst any) error {
 // valid for every struct, and a null field is treated as omitted. An object within v need not
 // match any field.
 func (v Value) DecodeArgument(dst any) error {
+	dst, mode := modeArgument.unwrap(dst)
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
@@ -43,7 +44,7 @@ func (v Value) DecodeArgument(dst any) error {
 			return err
 		}
 	}
-	return v.decode(dst, modeArgument)
+	return v.decode(dst, mode)
 }
 
 // decodeCustomArgument is DecodeArgument for a custom codec. There IsNull decodes all of v, so it is the last resort.
@@ -80,11 +81,12 @@ func (v Value) mayBeNull() (may bool) {
 // An object within v need not match any field. null leaves the variable unchanged, because a
 // function without a result returns null.
 func (v Value) DecodeResult(dst any) error {
+	dst, mode := modeResult.unwrap(dst)
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
 	}
-	return v.decode(dst, modeResult)
+	return v.decode(dst, mode)
 }
 
 func (v Value) decode(dst any, mode decodeMode) error {

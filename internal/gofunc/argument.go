@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/mirror"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -156,7 +157,7 @@ func (e *mismatchError) Error() string { return e.text }
 func (e *mismatchError) Unwrap() error { return e.cause }
 
 func argumentError(i int, want reflect.Type, err error) error {
-	e := invalidArgument("cannot decode args[%d] as %s: %w", i, typeName(want), describeMismatch(err))
+	e := invalidArgument("cannot decode args[%d] as %s: %w", i, mirror.OwnNames(typeName(want)), describeMismatch(err))
 	e.Details["argument"] = int64(i) // the type that remote callers decode
 	e.Details[rpcerr.DetailUndecodable] = undecodablePath(err)
 	return e

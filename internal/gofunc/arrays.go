@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
@@ -30,27 +31,29 @@ type arrayMeter struct {
 	held   int64 // bytes charged to budget
 	owed   int64 // bytes not charged yet
 	err    error // the first error of budget
+
+	fromExact bool // see [Caller.FromExact]
 }
 
 func (f *Func) newArrayMeter(caller Caller) arrayMeter {
+	m := arrayMeter{fromExact: caller.FromExact()}
 	if !f.expandsArrays {
-		return arrayMeter{}
+		return m
 	}
 	if c, ok := caller.(BudgetedCaller); ok {
-		return arrayMeter{budget: c.ArrayBudget()}
+		m.budget = c.ArrayBudget()
 	}
-	return arrayMeter{}
+	return m
 }
 
 // decode is [codec.Value.DecodeArgument].
 func (m *arrayMeter) decode(v codec.Value, dst any) error {
-	if m.budget == nil {
-		return v.DecodeArgument(dst)
-	}
-	isCBOR := wire.IsCBORBased(v.Codec())
 	_, staysEncoded := dst.(*codec.Value)
-	if isCBOR && !staysEncoded && cborext.ExpandedSize(v.Bytes()) > 0 {
+	if m.budget != nil && wire.IsCBORBased(v.Codec()) && !staysEncoded && cborext.ExpandedSize(v.Bytes()) > 0 {
 		dst = &cborext.Metered{Dst: dst, Reserve: m.reserve}
+	}
+	if m.fromExact {
+		dst = mirrorhook.FromExact{Dst: dst}
 	}
 	return v.DecodeArgument(dst)
 }

@@ -18,6 +18,7 @@ var errCoded = rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedMaybe, "coded")
 type failingCaller struct{ caller }
 
 func (*failingCaller) TakesItems() bool                        { return true }
+func (*failingCaller) FromExact() bool                         { return false }
 func (*failingCaller) Emit(context.Context, codec.Value) error { return errCoded }
 
 // All three errors have the same type inside, so only the wrapper tells whose they are.

@@ -48,6 +48,9 @@ func (c *Checker) checkCount(cmd *Command) error {
 	tooFew := len(cmd.Args)+len(keywords) < required
 	tooMany := len(cmd.Args) > params && !t.IsVariadic()
 	if tooFew || tooMany {
+		if cmd.Method != nil {
+			t = cmd.Method.Type
+		}
 		return fmt.Errorf("wrong number of arguments: have %d, want %d for %s", len(cmd.Args)+len(keywords), required, t)
 	}
 	return nil

@@ -4,3 +4,6 @@ package hook
 // Package mpreg sets it for package exact. Both sides of an exact call have the same Go types, so the forms in which the codecs
 // differ cannot matter to it. CBOR is faster, and also carries NaN.
 var PreferCBOR any
+
+// OutputHeader is the header with which a generated client asks for the output of a failed call; see package exact.
+const OutputHeader = "mpreg.call.output"

@@ -73,9 +73,13 @@ func PlanFor(original, mirror reflect.Type) (*Plan, error) {
 	if p, ok := cached.(*Plan); ok {
 		return p, nil
 	}
-	p, err := make(planner).plan(original, mirror)
+	known := make(planner)
+	p, err := known.plan(original, mirror)
 	if err != nil {
 		return nil, err
+	}
+	for _, part := range known {
+		part.publish()
 	}
 	plans.Store(key, p)
 	return p, nil

@@ -1,0 +1,161 @@
+package graphtype
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/mpreg/mpreg/internal/mirror"
+	"github.com/mpreg/mpreg/internal/plan"
+)
+
+// ToMirrors replaces the originals among the arguments and the fallback of an exact command. It changes no slice or map of the
+// caller. cmd.Encoded need not be set.
+func (c *Checker) ToMirrors(cmd *Command, hasPuts bool) (err error) {
+	cmd.Args = slices.Clone(cmd.Args)
+	last := cmd.Signature.NumIn() - 2
+	if cmd.Method.Variadic && cmd.Kwargs == nil && c.spreads(cmd, last) && (!hasPuts || len(cmd.Args) > last) {
+		cmd.Args = append(cmd.Args[:last], append([]any(nil), cmd.Args[last:]...))
+	}
+	for i, arg := range cmd.Args {
+		for _, p := range cmd.placesAt([]string{"args", strconv.Itoa(i)}) {
+			if cmd.Args[i], err = c.toMirror(plan.FormatPointer(p.path...), arg, p.Plan); err != nil {
+				return err
+			}
+		}
+	}
+	given := cmd.Kwargs
+	cmd.Kwargs = maps.Clone(given)
+	for keyword, arg := range given {
+		var err error
+		for _, p := range cmd.placesAt([]string{"kwargs", keyword}) {
+			var m any
+			if m, err = c.toMirror(plan.FormatPointer("kwargs", keyword), arg, p.Plan); err == nil {
+				move(cmd.Kwargs, keyword, p.path[1:], m)
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	result := cmd.planOf(resultKey)
+	if result == nil || cmd.Fallback == nil || cmd.hasOutput() && c.isOutput(reflect.ValueOf(cmd.Fallback), cmd.result()) {
+		return nil
+	}
+	if cmd.Fallback, err = c.toMirror("/fallback", cmd.Fallback, result); cmd.hasOutput() {
+		cmd.Fallback = map[string]any{resultKey: cmd.Fallback}
+	}
+	return err
+}
+
+// PutPlace returns the place in the mirrors for that of a Put, after [Checker.ToMirrors].
+func (cmd *Command) PutPlace(place string) string {
+	path := []string{"args", strconv.Itoa(len(cmd.Args) - 1), place}
+	if strings.HasPrefix(place, "/") {
+		path, _ = plan.ParsePointer(place)
+	} else if cmd.Kwargs != nil {
+		return place
+	}
+	if len(path) > 2 {
+		for _, p := range cmd.placesAt(path) {
+			return plan.FormatPointer(p.path...)
+		}
+	}
+	return place
+}
+
+// spreads reports whether the arguments from the index last on are the elements of a variadic parameter, and not their list. For
+// a single reference, [Checker.byMethods] decides.
+func (c *Checker) spreads(cmd *Command, last int) bool {
+	if len(cmd.Args) != last+1 {
+		return len(cmd.Args) >= last
+	}
+	t, list := reflect.TypeOf(cmd.Args[last]), cmd.Method.Type.In(last+1)
+	isUntypedList := t != nil && c.isUntyped(t) && t.Kind() != reflect.Map
+	return !fits(t, list) && !fits(t, cmd.param(last)) && !t.Implements(c.Source) && !isUntypedList
+}
+
+// isOutput reports whether v stands for a whole output.
+func (c *Checker) isOutput(v reflect.Value, output reflect.Type) bool {
+	if v.Kind() != reflect.Map || !c.isUntyped(v.Type()) {
+		return fits(v.Type(), output)
+	}
+	return !slices.ContainsFunc(v.MapKeys(), func(key reflect.Value) bool { return !hasKey(output, fmt.Sprint(key)) })
+}
+
+func hasKey(t reflect.Type, key string) bool {
+	_, err := partAt(t, []string{key})
+	return err == nil
+}
+
+// toMirror returns the mirror of x if that is an original of p, and otherwise x.
+func (c *Checker) toMirror(pointer string, x any, p *mirror.Plan) (any, error) {
+	v := reflect.ValueOf(x)
+	if x == nil || p.Original() == p.Mirror() || v.Type().Implements(c.Source) {
+		return x, nil
+	}
+	isUntyped, fitted := c.isUntyped(v.Type()), fits(v.Type(), p.Mirror())
+	form := counterpart(v.Type(), p.Original(), p.Mirror())
+	switch {
+	case form == nil && isUntyped:
+		return c.elementsToMirrors(pointer, v, p)
+	case form == nil && (fitted || isConstantOf(v, carried(p.Mirror())) || c.HasSource(v)):
+		return x, nil
+	case form == nil:
+		return nil, mismatch(pointer, v, p.Original())
+	}
+	m := reflect.New(form).Elem()
+	own, err := mirror.PlanFor(v.Type(), form)
+	if err == nil {
+		if err = own.ToMirror(m, v); err != nil && (fitted || isUntyped || c.HasSource(v)) {
+			err = own.ToTemplate(m, v)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot encode %s: %w", describe(pointer), err)
+	}
+	return m.Interface(), nil
+}
+
+// elementsToMirrors is toMirror for an untyped list or map. It leaves the keys that p lacks to [Checker.checkElements].
+func (c *Checker) elementsToMirrors(pointer string, v reflect.Value, p *mirror.Plan) (_ any, err error) {
+	var list []any
+	object, changed := make(map[string]any), false
+	for key, element := range v.Seq2() {
+		name, m := fmt.Sprint(key), element.Interface()
+		part, path := p.At([]string{name})
+		if part == nil || v.Kind() != reflect.Map && len(path) > 1 {
+			return v.Interface(), nil
+		}
+		if m, err = c.toMirror(pointer+plan.FormatPointer(name), m, part); err != nil {
+			return nil, err
+		}
+		list, changed = append(list, m), changed || len(path) > 1 || part.Original() != part.Mirror()
+		move(object, name, path, m)
+	}
+	switch {
+	case !changed:
+		return v.Interface(), nil
+	case v.Kind() == reflect.Map:
+		return object, nil
+	}
+	return list, nil
+}
+
+// move replaces the entry of object that has a key by x at path. It copies the objects on the way, which may be the caller's.
+func move(object map[string]any, key string, path []string, x any) {
+	if path[0] != key {
+		delete(object, key)
+	}
+	for _, step := range path[:len(path)-1] {
+		given, _ := object[step].(map[string]any)
+		inner := make(map[string]any)
+		maps.Copy(inner, given)
+		object[step], object = inner, inner
+	}
+	object[path[len(path)-1]] = x
+}
