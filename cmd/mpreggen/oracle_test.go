@@ -101,10 +101,15 @@ func newOracle(t *testing.T, seed uint64) (o oracle) {
 		o.accepted = append(o.accepted, name)
 		fmt.Fprintf(&cases, "newCase(%q, Register%[1]s, %[1]s(%[1]sClient{})),\n", name)
 	}
-	for range randomServices {
+	graphTypes := slices.Clone(fixedGraphTypes)
+	for i := range randomServices {
 		a, b, result := g.newType(3), g.newStruct(3), g.newType(3)
 		add(a.text+", "+b.text+", "+result.text, a.refused || b.refused || result.refused)
+		if t := []randomType{a, b}[i/3%2]; i%3 == 0 && !t.refused && !holdsAnything(t.text) {
+			graphTypes = append(graphTypes, t.text)
+		}
 	}
+	graphInterfaces, graphCases := o.addGraphs(graphTypes)
 	for _, arguments := range fixedServices {
 		add(arguments, false)
 	}
@@ -114,14 +119,38 @@ func newOracle(t *testing.T, seed uint64) (o oracle) {
 		return text
 	}
 	o.files = map[string][]byte{
-		"generated_services.go":   source(interfaces.String()),
-		"generated_cases_test.go": source("var cases = []testCase{\n" + cases.String() + "}\n"),
+		"generated_services.go":    source(interfaces.String()),
+		"generated_cases_test.go":  source("var cases = []testCase{\n" + cases.String() + "}\n"),
+		"generated_graphs.go":      source(graphInterfaces),
+		"generated_graphs_test.go": source("var graphCases = []graphCase{\n" + graphCases + "}\n"),
 	}
 	const declarationsPerFile = 100 // keeps a file well below the limit of 600 lines
 	for i, part := range slices.Collect(slices.Chunk(g.declarations, declarationsPerFile)) {
 		o.files[fmt.Sprintf("generated_types%d.go", i)] = source(strings.Join(part, ""))
 	}
 	return o
+}
+
+// fixedGraphTypes are the types of the graphs that a seed is unlikely to draw. The last three are sent as their public JSON is.
+var fixedGraphTypes = []string{"Level", "*[]Secret", "[]byte", "*Head[Time]", "map[ID]uint64"}
+
+// holdsAnything reports whether a type could take a whole output, for which a command would then stand.
+func holdsAnything(text string) bool {
+	text = strings.TrimLeft(text, "*")
+	return text == "any" || text == "RawMessage"
+}
+
+// addGraphs returns the declarations and the test cases of a source and a sink for each type.
+func (o *oracle) addGraphs(types []string) (interfaces, cases string) {
+	for i, t := range types {
+		source, sink := fmt.Sprint("Source", i), fmt.Sprint("Sink", i)
+		o.accepted = append(o.accepted, source, sink)
+		interfaces += fmt.Sprintf("type %s = source[%s]\ntype %s = sink[%[2]s]\n", source, t, sink)
+		cases += fmt.Sprintf("newGraphCase(%q, Register%[1]s, Register%[2]s, %[1]sClient{}, %[2]sClient{}, definitions{\n"+
+			"%[1]sMake.Add, %[1]sList.Add, %[1]sWatch.Add, %[2]sEdit.Add, "+
+			"%[2]sMerge.Add, %[2]sDrain.Add, %[2]sPack.Add, %[2]sUnpack.Add,\n}),\n", source, sink)
+	}
+	return interfaces, cases
 }
 
 // A typeGenerator writes random types. They refer to those in test/exacttest/types.go.

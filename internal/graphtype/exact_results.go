@@ -9,12 +9,15 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/mirror"
-	"github.com/mpreg/mpreg/internal/plan"
 )
 
-// Result decodes v, the result of an exact command, into out. It reports false if out is meant for what the definition returns.
-// cmd.Encoded need not be set.
-func (cmd *Command) Result(v codec.Value, fansOut bool, out reflect.Value) (ok bool, err error) {
+// DecodeOwn decodes v, a result of the function of method, into the variable that dst points to. It reports false if method is nil,
+// or if the variable is meant for what the definition returns.
+func DecodeOwn(method *mirror.Method, v codec.Value, fansOut bool, dst any) (done bool, err error) {
+	if method == nil {
+		return false, nil
+	}
+	cmd, out := Command{Signature: method.Function, Method: method}, reflect.ValueOf(dst).Elem()
 	t := out.Type()
 	if fansOut {
 		if t.Kind() != reflect.Slice {
@@ -45,30 +48,29 @@ type reader func(v codec.Value, out reflect.Value) error
 
 // readerFor returns nil if t is meant for what the definition returns.
 func (cmd *Command) readerFor(t reflect.Type) reader {
+	if t == cmd.result() {
+		return nil
+	}
 	var own reflect.Type
 	result := cmd.planOf(resultKey)
 	if result != nil {
 		own = counterpart(t, result.Original(), result.Mirror())
 	}
 	switch {
+	case !cmd.hasOutput() && own == nil && result != nil: // t may be meant for one item
+		return fromMirror(counterpart(t, carried(result.Original()).Elem(), carried(result.Mirror()).Elem()))
 	case !cmd.hasOutput():
 		return fromMirror(own)
 	case result == nil || readsOutput(t, cmd.result(), own != nil):
 		return fromMirror(cmd.outputFor(t))
 	}
-	return func(v codec.Value, out reflect.Value) (err error) {
-		part := plan.PartAt(v, []string{resultKey})
-		switch {
-		case !part.OK && v.DecodeResult(reflect.New(cmd.result()).Interface()) != nil: // a fallback may be null or empty
-			return errors.New("it is not the output of an exact function")
-		case !part.OK:
-			return nil
-		case own != nil:
-			return fromMirror(own)(part.Value, out)
-		}
-		// Another type reads the public form, as it would from any other function.
+	if own != nil {
+		return resultFromMirror(own)
+	}
+	read := resultFromMirror(result.Mirror())
+	return func(v codec.Value, out reflect.Value) (err error) { // another type reads the public form, as from any other function
 		original := reflect.New(result.Original())
-		if err = fromMirror(result.Mirror())(part.Value, original.Elem()); err == nil {
+		if err = read(v, original.Elem()); err == nil && !v.IsNull() {
 			v, err = codec.Encode(codec.JSON{}, original.Interface())
 		}
 		if err != nil {
@@ -115,20 +117,29 @@ func (cmd *Command) outputFor(t reflect.Type) reflect.Type {
 	return nil
 }
 
-// fromMirror returns a reader for originals whose mirror type is form. It returns nil if that is nil.
-func fromMirror(form reflect.Type) reader {
-	if form == nil {
+// resultFromMirror is like fromMirror for the first result within an output.
+func resultFromMirror(form reflect.Type) reader {
+	return fromMirror(reflect.StructOf([]reflect.StructField{{Name: "Result", Type: form, Tag: `json:"result"`}}), 0)
+}
+
+// fromMirror returns a reader that decodes a value of type sent, and converts it, or its field at index, to the original. It returns
+// nil if sent is nil.
+func fromMirror(sent reflect.Type, index ...int) reader {
+	if sent == nil {
 		return nil
 	}
 	return func(v codec.Value, out reflect.Value) error {
-		m := reflect.New(form)
-		p, err := mirror.PlanFor(out.Type(), form)
-		if err == nil {
-			err = v.DecodeResult(m.Interface())
+		m := reflect.New(sent).Elem()
+		if err := v.DecodeResult(m.Addr().Interface()); err != nil {
+			return errors.New(mirror.OwnNames(err.Error()))
 		}
+		if len(index) > 0 {
+			m = m.FieldByIndex(index)
+		}
+		p, err := mirror.PlanFor(out.Type(), m.Type())
 		if err != nil {
 			return err
 		}
-		return p.FromMirror(out, m.Elem())
+		return p.FromMirror(out, m)
 	}
 }

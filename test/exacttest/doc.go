@@ -1,4 +1,5 @@
-// Package exacttest compares the calls that "mpreggen -exact" generates with direct Go calls, for services of random types.
+// Package exacttest compares the calls that "mpreggen -exact" generates, and random call graphs of them, with direct Go calls,
+// for services of random types.
 //
 // The types and their services are committed, so that a run needs neither the generator nor a second build.
 // TestOracleIsCurrent in cmd/mpreggen fails if they are stale, and this command writes them again:

@@ -33,7 +33,7 @@ var cases = []testCase{
 	newCase("Service37", RegisterService37, Service37(Service37Client{})),
 	newCase("Service38", RegisterService38, Service38(Service38Client{})),
 	newCase("Service39", RegisterService39, Service39(Service39Client{})),
-	newCase("Service40", RegisterService40, Service40(Service40Client{})),
-	newCase("Service41", RegisterService41, Service41(Service41Client{})),
-	newCase("Service42", RegisterService42, Service42(Service42Client{})),
+	newCase("Service78", RegisterService78, Service78(Service78Client{})),
+	newCase("Service79", RegisterService79, Service79(Service79Client{})),
+	newCase("Service80", RegisterService80, Service80(Service80Client{})),
 }
