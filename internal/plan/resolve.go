@@ -92,8 +92,8 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value, buf []Part
 		nested = nested[n:]
 	}
 	for n := range parts {
-		if err := s.checkReadable(&bindings[n], parts[n]); err != nil {
-			return nil, err
+		if !parts[n].OK && parts[n].Err() != nil {
+			return nil, s.unreadableError(s.overridden(bindings, n), parts[n])
 		}
 	}
 	if s.optional {
@@ -104,10 +104,18 @@ func (p *Plan) parts(s *splicer, i int, result func(int) codec.Value, buf []Part
 			parts[n] = Part{OK: true}
 		}
 		if !parts[n].OK {
-			return nil, s.missingPathError(&bindings[n])
+			return nil, s.missingPathError(s.overridden(bindings, n))
 		}
 	}
 	return parts, nil
+}
+
+// overridden returns binding n with the source that its override names, if any.
+func (s *splicer) overridden(bindings []Binding, n int) *Binding {
+	if s.overrides == nil {
+		return &bindings[n]
+	}
+	return new(s.overrides[n].bind(bindings[n]))
 }
 
 // extract sets parts[n] from v for each n in indexes. If v is a lease, each part is the

@@ -40,7 +40,7 @@ func Splice(
 			return nil, nil, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedMaybe, "command %q: result of %q was not fetched for the reference at %q",
 				command, splices[n].Command, bindings[n].argumentPath()).WithCommand(command)
 		case !fetched[n].OK && fetched[n].Err() != nil:
-			return nil, nil, s.checkReadable(&bindings[n], fetched[n])
+			return nil, nil, s.unreadableError(&bindings[n], fetched[n])
 		case !fetched[n].OK && !splices[n].Optional:
 			return nil, nil, s.missingPathError(&bindings[n])
 		}

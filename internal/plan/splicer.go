@@ -31,6 +31,9 @@ type splicer struct {
 // sources maps [Binding.From] to a command name.
 type sources interface{ source(from int) string }
 
+// sourceOf returns the name of the command or element whose result b refers to.
+func (s *splicer) sourceOf(b *Binding) string { return cmp.Or(b.Source, s.sources.source(b.From)) }
+
 // fill returns copies of args and kwargs with parts substituted, and splices for the
 // arguments that depend on a lease. It may modify parts.
 func (s *splicer) fill(args []codec.Value, kwargs map[string]codec.Value, bindings []Binding, parts []Part) (
@@ -141,7 +144,7 @@ func (s *splicer) appendSplices(splices []wire.Splice, v codec.Value, bindings [
 		b := &bindings[n]
 		splice := wire.Splice{
 			Arg: b.Arg, Kwarg: b.Kwarg, Start: b.Span.Start, End: b.Span.End, Value: parts[n].Value,
-			Optional: s.optional, Command: cmp.Or(b.Source, s.sources.source(b.From)), Pointer: b.argumentPath(),
+			Optional: s.optional, Command: s.sourceOf(b), Pointer: b.argumentPath(),
 		}
 		if parts[n].leased() {
 			splice.Path = b.Path
@@ -211,32 +214,26 @@ func (s *splicer) missingPathError(b *Binding) error {
 		hint = ""
 	}
 	return s.invalidArgument(b, "command %q, reference at %q: the result of %q has no value at %q%s",
-		s.command, b.argumentPath(), s.sources.source(b.From), path, hint)
+		s.command, b.argumentPath(), s.sourceOf(b), path, hint)
 }
 
-// checkReadable returns an error if p is missing only because its result cannot be decoded here.
-func (s *splicer) checkReadable(b *Binding, p Part) error {
-	if p.OK {
-		return nil
-	}
-	if err := p.Err(); err != nil {
-		return s.invalidArgument(b, "command %q, reference at %q: cannot look up %q in the result of %q: %v",
-			s.command, b.argumentPath(), FormatPointer(b.Path...), s.sources.source(b.From), err)
-	}
-	return nil
+// unreadableError reports that p is missing only because its result cannot be decoded here.
+func (s *splicer) unreadableError(b *Binding, p Part) error {
+	return s.invalidArgument(b, "command %q, reference at %q: cannot look up %q in the result of %q: %v",
+		s.command, b.argumentPath(), FormatPointer(b.Path...), s.sourceOf(b), p.Err())
 }
 
 // conversionError reports a part that cannot be encoded in the argument's codec.
 func (s *splicer) conversionError(b *Binding, c codec.Codec, err error) error {
 	return s.invalidArgument(b, "command %q, reference at %q: cannot convert the result of %q to %s: %v",
-		s.command, b.argumentPath(), s.sources.source(b.From), c.Name(), err)
+		s.command, b.argumentPath(), s.sourceOf(b), c.Name(), err)
 }
 
 func (s *splicer) invalidArgument(b *Binding, format string, args ...any) error {
 	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedMaybe, format, args...).
 		WithCommand(s.command).
 		WithDetail(detailPlace, b.argumentPath()).
-		WithDetail(detailReference, s.sources.source(b.From)).
+		WithDetail(detailReference, s.sourceOf(b)).
 		WithDetail(detailPath, b.Path)
 }
 

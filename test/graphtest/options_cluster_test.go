@@ -264,12 +264,60 @@ func (r *rig) followers() (n int) {
 	return n
 }
 
-// request builds the request that g describes.
-func (g *graph) request() *mpreg.Request {
+// merges returns how many commands of the latest request ran with a part of each result of a fan-out.
+func (r *rig) merges() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.graph.Steps {
+		if r.invocations[s.Name] != nil && slices.ContainsFunc(s.refs(), (*ref).merges) {
+			n++
+		}
+	}
+	return n
+}
+
+// request builds the request that g describes. A part of each result of a fan-out goes into the request's JSON, because
+// only there can its path begin with an index.
+func (g *graph) request(t *testing.T) *mpreg.Request {
+	t.Helper()
+	r := g.build()
+	if !slices.ContainsFunc(g.Steps, func(s *step) bool { return slices.ContainsFunc(s.refs(), (*ref).merges) }) {
+		return r
+	}
+	text, err := r.MarshalJSON()
+	testkit.Must(t, err)
+	var document map[string]any
+	testkit.Must(t, json.Unmarshal(text, &document))
+	commands, _ := document["cmds"].([]any)
+	for _, c := range commands {
+		command, _ := c.(map[string]any)
+		refs, _ := command["refs"].(map[string]any)
+		itemPaths, _ := command["item_paths"].(map[string]any)
+		if itemPaths == nil {
+			itemPaths = map[string]any{}
+		}
+		for pointer, v := range refs {
+			if path, _ := v.([]any); len(path) > 1 && fmt.Sprint(path[1]) == everyResult {
+				refs[pointer], itemPaths[pointer] = path[:1], path[2:]
+				command["item_paths"] = itemPaths
+			}
+		}
+	}
+	r, err = mpreg.ParseRequest([]byte(quote(document)))
+	testkit.Must(t, err)
+	return r
+}
+
+// everyResult is an index that no list has. In the request that build returns, it marks a part of each result.
+const everyResult = "999999"
+
+func (g *graph) build() *mpreg.Request {
 	r := mpreg.NewRequest()
 	var commands []*mpreg.Command
 	source := func(from *ref) mpreg.Source {
 		switch c := commands[from.From]; {
+		case from.merges():
+			return c.Field(everyResult).Field(list(from.Item)...)
 		case from.Each && from.Path == nil:
 			return c.Each().Field(list(from.Item)...)
 		case from.Each:

@@ -172,6 +172,9 @@ func (g *generator) drawArguments(s *step, m *model, each *ref) {
 		if each != nil && g.chance(40) {
 			return g.itemOf(m, each)
 		}
+		if r := g.merge(m); r != nil {
+			return r
+		}
 		if r := g.ref(m, func(any) bool { return true }); r != nil && g.chance(45) {
 			return r
 		}
@@ -257,6 +260,25 @@ func (g *generator) itemOf(m *model, each *ref) *ref {
 	return &r
 }
 
+// merge sometimes draws the list of a part of each result of a fan-out, and otherwise returns nil.
+func (g *generator) merge(m *model) *ref {
+	if len(m.steps) == 0 || g.chance(50) {
+		return nil
+	}
+	from := g.IntN(len(m.steps))
+	if !m.Steps[from].fansOut() {
+		return nil
+	}
+	r := g.itemOf(m, &ref{From: from})
+	if r.Item == nil {
+		r.Item = []string{pick(g, "padding", "items", "0")}
+	}
+	if _, ok := m.steps[from].parts(r.Item); !ok && !g.mistake(30) {
+		return nil
+	}
+	return r
+}
+
 // ref draws a reference, usually to a part that exists and is suitable. It returns nil if it finds none.
 func (g *generator) ref(m *model, suitable func(any) bool) *ref {
 	for range 8 * min(len(m.steps), 1) {
@@ -269,7 +291,11 @@ func (g *generator) ref(m *model, suitable func(any) bool) *ref {
 			}
 		}
 		if g.mistake(4) || from.inFallback(r.Path) && g.chance(30) {
-			r.Path, v = append(r.Path, pick(g, "absent", "items", "0", "99", "-1", "01")), nil
+			absent := pick(g, "absent", "items", "0", "99", "-1", "01")
+			if r.Path == nil && m.Steps[r.From].fansOut() { // there, anything but an index may stand for a part of each result
+				absent = "99"
+			}
+			r.Path = append(r.Path, absent)
 			return r
 		}
 		if suitable(v) || g.mistake(4) {

@@ -47,8 +47,10 @@ type ref struct {
 	From int
 	Path []string
 	Each bool
-	Item []string // with Each, the path within the element
+	Item []string // with Each, the path within the element; otherwise the path within each result of a fan-out
 }
+
+func (r *ref) merges() bool { return !r.Each && r.Item != nil }
 
 // refs returns all references of s.
 func (s *step) refs() (list []*ref) {
@@ -152,6 +154,20 @@ func (e *evaluation) inFallback(path []string) bool {
 func (e *evaluation) part(path []string) (any, bool) {
 	v, ok := walk(e.value, path)
 	return v, ok || e.inFallback(path)
+}
+
+// parts returns the list of the part at path of each result of a fan-out.
+func (e *evaluation) parts(path []string) (any, bool) {
+	results, _ := e.value.([]any)
+	parts := []any{}
+	for i := range results {
+		part, ok := e.part(slices.Concat([]string{strconv.Itoa(i)}, path))
+		if !ok {
+			return nil, false
+		}
+		parts = append(parts, part)
+	}
+	return parts, true
 }
 
 // codes returns the codes that the consumers of an omitted step may fail with.
@@ -387,6 +403,9 @@ func (m *model) arguments(s *step, position int) (args []any, ok bool) {
 			return nil, false
 		}
 		part, found := m.steps[r.From].part(r.pathAt(position))
+		if r.merges() {
+			part, found = m.steps[r.From].parts(r.Item)
+		}
 		ok = ok && found
 		return part, true
 	}).([]any)

@@ -32,7 +32,7 @@ const graphsPerSeed, chainsPerSeed = 12, 4
 //	go test ./test/graphtest -run TestOptions -graph.first=1234 -graph.seeds=1
 func TestOptions(t *testing.T) {
 	testkit.Slow(t)
-	var ran, chained int
+	var ran, chained, merged int
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -49,6 +49,7 @@ func TestOptions(t *testing.T) {
 					}
 					r.run(t, draw(strconv.Itoa(n)), crashAfter)
 					chained += r.followers()
+					merged += r.merges()
 				}
 				ran++
 			})
@@ -56,6 +57,9 @@ func TestOptions(t *testing.T) {
 	}
 	if t.Logf("%d commands followed another in a chain", chained); ran >= 21 && chained == 0 {
 		t.Error("no graph was sent as a chain")
+	}
+	if t.Logf("%d commands took a part of each result of a fan-out", merged); ran >= 21 && merged == 0 {
+		t.Error("no command took a part of each result of a fan-out")
 	}
 }
 
@@ -87,7 +91,7 @@ func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) {
 		time.AfterFunc(crashAfter, r.cluster.Node(liveNodes).Kill)
 	}
 	var err error
-	c.response, err = client.Do(t.Context(), g.request())
+	c.response, err = client.Do(t.Context(), g.request(t))
 	testkit.Pass(50 * time.Millisecond) // of fake time, for cancellations and releases to arrive
 	synctest.Wait()
 
@@ -103,7 +107,7 @@ func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) {
 		cfg := r.Config
 		t.Logf("codec %s, KeepBytes %d, MaxMessageBytes %d, MaxParallel %d, crash after %v\n%s",
 			r.Codec.Name(), cfg.KeepBytes, cfg.MaxMessageBytes, cfg.MaxParallel, crashAfter, quote(r.layout))
-		request, _ := g.request().MarshalJSON()
+		request, _ := g.request(t).MarshalJSON()
 		t.Fatalf("graph %s on node %q: %s", g.ID, g.Node, request)
 	}
 	if c.crashed {

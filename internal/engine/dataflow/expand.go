@@ -99,21 +99,24 @@ func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
 // the input each time. The result has one entry per binding of step, which is nil if each element must resolve the
 // binding itself.
 func sharedInputs(t *Table, step *plan.Step) []*plan.Override {
+	shared := make([]*plan.Override, len(step.Bindings))
 	// Group the bindings by input, so that one scan finds all fields of an input.
 	bySource := make(map[int][]int)
 	for n := range step.Bindings {
 		b := &step.Bindings[n]
+		source := t.records[b.From].list
+		if b.Merges() && !source.leased { // a lease may be replaced, so each element looks up the current ones
+			shared[n] = source.parts(b)
+		}
 		if b.Element || len(b.Path) == 0 {
 			continue // the value differs per element, or is a whole result and needs no lookup
 		}
 		// A path into a failed element's fallback, or into a list with leased elements, is resolved for each element.
-		source := t.records[b.From].list
 		inStoredResult := source == nil || source.input(b.Path, b.Default) == nil
 		if inStoredResult {
 			bySource[b.From] = append(bySource[b.From], n)
 		}
 	}
-	shared := make([]*plan.Override, len(step.Bindings))
 	for from, bindings := range bySource {
 		// For a result that is leased on this node, Value may return the data, while Result returns the lease.
 		v := t.Value(from)

@@ -26,7 +26,7 @@ type Record struct {
 	// These fields describe how a command's result is used. They are immutable, and false for an element.
 	requested   bool // the caller asked for the result
 	pinned      bool // the result must be sent to the coordinator, however large it is
-	readLocally bool // the coordinator reads the result, for a routing key or a list to map over
+	readLocally bool // the coordinator reads the result, for a routing key, a list to map over or parts of its items
 	gathered    bool // the coordinator needs the result as one value, so a fan-out may not lease its elements
 
 	// omitted reports that [List.Omit] has left this element out. The scheduler sets it before the fan-out ends.
