@@ -203,7 +203,10 @@ declare class Command {
   readonly name: string;
   readonly path: (string | number)[];
   constructor(name: string, path?: (string | number)[]);
-  /** Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element. */
+  /**
+   * Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element.
+   * For a fan-out, a path that begins with a key refers to the list of that part of each result.
+   */
   field(...steps: (string | number)[]): Command;
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each(): Command;

@@ -31,7 +31,8 @@ export class Command {
   readonly path: (string | number)[];
   #request?: Request;
   #wire?: WireCommand;
-  #item?: Path; // after each(), the path within each element
+  #item: Path = []; // the path within each element of the list
+  #each = false; // whether a command that takes this runs once per element
 
   constructor(name: string, path: (string | number)[] = []) {
     this.name = name;
@@ -52,20 +53,26 @@ export class Command {
   /** @internal */
   static select(command: Command, result: unknown): unknown {
     const part = (command.path ?? []).reduce(partOf, result);
-    const item = command instanceof Command ? unwrap(command).#item : undefined;
-    return item?.length && Array.isArray(part) ? part.map((element) => item.reduce<unknown>(partOf, element)) : part;
+    const item = command instanceof Command ? unwrap(command).#item : [];
+    return item.length > 0 && Array.isArray(part) ? part.map((element) => item.reduce<unknown>(partOf, element)) : part;
   }
 
-  /** Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element. */
+  /**
+   * Refers to a part of the result, as in field("user", "ids", 0). After each(), it refers to that part of each element.
+   * For a fan-out, a path that begins with a key refers to the list of that part of each result.
+   */
   field(...steps: (string | number)[]): Command {
     const self = unwrap(this);
-    return self.#item ? self.#reference(this.path, [...self.#item, ...steps]) : self.#reference([...this.path, ...steps]);
+    const merges = (self.#wire?.at_each ?? self.#wire?.for_each) && typeof steps[0] === "string" && /\D/.test(steps[0]);
+    if (self.#each || self.#item.length > 0 || merges) return self.#reference(this.path, [...self.#item, ...steps], self.#each);
+    return self.#reference([...this.path, ...steps], [], false);
   }
 
   /** Refers to each element of a list. The command that uses it runs once per element, and returns a list. */
   each(): Command {
-    if (unwrap(this).#item?.length) throw new TypeError("a command can map over only one list");
-    return unwrap(this).#reference(this.path, []);
+    const self = unwrap(this);
+    if (self.#each && self.#item.length > 0) throw new TypeError("a command can map over only one list");
+    return self.#reference(this.path, self.#item, true);
   }
 
   /** Starts the command only when these have finished, or have used their fallbacks. It gets no data from them. */
@@ -123,10 +130,11 @@ export class Command {
     return this;
   }
 
-  #reference(path: Path, item?: Path): Command {
+  #reference(path: Path, item: Path, each: boolean): Command {
     const reference = new Command(this.name, path);
     reference.#request = this.#request;
     reference.#item = item;
+    reference.#each = each;
     return reference;
   }
 
@@ -152,8 +160,8 @@ export class Command {
       this.#checkRequest(source);
       const pointer = pointerTo(path);
       (wire.refs ??= {})[pointer] = [source.name, ...source.path];
-      if (source.#item) (wire.for_each ??= []).push(pointer);
-      if (source.#item?.length) (wire.item_paths ??= {})[pointer] = source.#item;
+      if (source.#each) (wire.for_each ??= []).push(pointer);
+      if (source.#item.length > 0) (wire.item_paths ??= {})[pointer] = source.#item;
     });
   }
 }

@@ -32,13 +32,15 @@ class Command(Reference, Generic[T_co]):
     """A command of a request.
 
     As an argument of another command it stands for its result, and command["key"] or command[0] for a part of
-    the result. The methods that set an option return the command, so that they can be chained.
+    the result. If the command is a fan-out, command["key"] stands for the list of that part of each result. The
+    methods that set an option return the command, so that they can be chained.
     """
 
     def __init__(self, name: str, path: tuple[str | int, ...] = ()) -> None:
         self.name = name
         self._path = path
-        self._item: tuple[str | int, ...] | None = None  # after each(), the path within each element
+        self._each = False  # whether a command that takes this is called once per element
+        self._item: tuple[str | int, ...] = ()  # the path within each element of the list
         self._owner: object = None  # identifies the request
         self._fields: dict[str, Any] | None = None  # of the wire message; None for a part of a result
 
@@ -46,9 +48,10 @@ class Command(Reference, Generic[T_co]):
         if not isinstance(step, str | SupportsIndex):
             raise TypeError(f"a part of a result is selected by a string or an integer, not by {type(step).__name__}")
         key = step if isinstance(step, str) else operator.index(step)
-        if self._item is None:
-            return self._derive((*self._path, key), None)
-        return self._derive(self._path, (*self._item, key))
+        merges = isinstance(key, str) and not key.isdecimal() and _fans_out(self._fields or {})
+        if self._each or self._item or merges:
+            return self._derive(self._path, (*self._item, key), self._each)
+        return self._derive((*self._path, key), (), False)
 
     def __iter__(self) -> NoReturn:
         # Python would otherwise iterate forever through __getitem__.
@@ -56,8 +59,7 @@ class Command(Reference, Generic[T_co]):
 
     def __repr__(self) -> str:
         steps = "".join(f"[{step!r}]" for step in self._path)
-        if self._item is not None:
-            steps += ".each()" + "".join(f"[{step!r}]" for step in self._item)
+        steps += (".each()" if self._each else "") + "".join(f"[{step!r}]" for step in self._item)
         return f"Command({self.name!r}){steps}"
 
     def each(self) -> Command:
@@ -65,9 +67,9 @@ class Command(Reference, Generic[T_co]):
 
         each()["key"] stands for a part of each element.
         """
-        if self._item is not None:
+        if self._each:
             raise TypeError("a command can map over only one list")
-        return self._derive(self._path, ())
+        return self._derive(self._path, self._item, True)
 
     def after(self, *commands: Command) -> Command[T_co]:
         """Starts the command only when these have finished, or have used their fallbacks. It gets no data from them."""
@@ -125,9 +127,9 @@ class Command(Reference, Generic[T_co]):
         self._own_fields()["optional"] = optional
         return self
 
-    def _derive(self, path: tuple[str | int, ...], item: tuple[str | int, ...] | None) -> Command:
+    def _derive(self, path: tuple[str | int, ...], item: tuple[str | int, ...], each: bool) -> Command:
         derived = Command(self.name, path)
-        derived._owner, derived._item = self._owner, item
+        derived._owner, derived._item, derived._each = self._owner, item, each
         return derived
 
     def _own_fields(self) -> dict[str, Any]:
@@ -141,7 +143,7 @@ def _refer(fields: dict[str, Any], owner: object, pointer: str, source: Command)
     _check_owner(source, owner)
     _unrefer(fields, pointer)
     fields.setdefault("refs", {})[pointer] = [source.name, *source._path]
-    if source._item is not None:
+    if source._each:
         fields.setdefault("for_each", []).append(pointer)
     if source._item:
         fields.setdefault("item_paths", {})[pointer] = list(source._item)
@@ -152,8 +154,12 @@ def _unrefer(fields: dict[str, Any], pointer: str) -> None:
         fields["for_each"].remove(pointer)
         if not fields["for_each"]:
             del fields["for_each"]
-        if fields.get("item_paths", {}).pop(pointer, None) and not fields["item_paths"]:
-            del fields["item_paths"]
+    if fields.get("item_paths", {}).pop(pointer, None) and not fields["item_paths"]:
+        del fields["item_paths"]
+
+
+def _fans_out(fields: Mapping[str, Any]) -> bool:
+    return "at_each" in fields or "for_each" in fields
 
 
 def _check_owner(command: Command, owner: object) -> None:
@@ -264,8 +270,7 @@ class Graph:
                 return optional["fallback"]
             return definition.read_result(result)
 
-        fans_out = "at_each" in fields or "for_each" in fields
-        return list(map(convert, value)) if fans_out and isinstance(value, list) else convert(value)
+        return list(map(convert, value)) if _fans_out(fields) and isinstance(value, list) else convert(value)
 
     def _item_reader(self) -> Callable[[Any], Any] | None:
         """Returns the conversion for the items of the command that no other uses, if that is typed."""

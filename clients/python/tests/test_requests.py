@@ -72,6 +72,21 @@ class RequestTest(AsyncCase):
         self.assertEqual(second["for_each"], ["/args/0", "/key"])
         self.assertEqual((third["key"], third["refs"], third.get("for_each")), ("fixed", {}, None))
 
+    async def test_key_of_a_fan_out_is_that_part_of_each_result(self):
+        request = self.client.request()
+        shards = request.add("shards").at_each("a", "b")
+        mapped = request.add("mapped", shards["result"].each()["id"])
+        request.add("merge", shards["result"][0], shards["1"]["n"], shards[1], of=mapped["result"]["n"])
+        request.add("other").key(shards["result"]).key("fixed")
+        _, mapping, merge, other = (await self.sent(request))["cmds"]
+        self.assertEqual((mapping["refs"], mapping["for_each"]), ({"/args/0": ["shards"]}, ["/args/0"]))
+        self.assertEqual(mapping["item_paths"], {"/args/0": ["result", "id"]})
+        self.assertEqual(list(merge["refs"].values()), [["shards"], ["shards", "1", "n"], ["shards", 1], ["mapped"]])
+        self.assertEqual(merge["item_paths"], {"/args/0": ["result", 0], "/kwargs/of": ["result", "n"]})
+        self.assertEqual((merge.get("for_each"), other.get("item_paths")), (None, None))
+        self.assertEqual(mpreg.Results(shards=[{"result": 1}, {"result": 2}])[shards["result"]], [1, 2])
+        self.assertEqual(repr(shards["result"]), "Command('shards')['result']")
+
     async def test_key_from_a_result_needs_strict_mode(self):
         request = self.client.request()
         request.add("cart").key(request.add("user")["id"])
