@@ -107,9 +107,16 @@ var commandSchema = object{
 		"prefer": stringListSchema, "key": object{"type": []string{"string", "number"}},
 		"at_each": stringListSchema, "for_each": stringListSchema, "after": stringListSchema,
 		"item_paths":     object{"type": "object", "additionalProperties": anyListSchema},
+		"defaults":       object{"type": "object", "additionalProperties": defaultSchema},
 		"require_shards": object{"type": "integer", "minimum": 1},
 		"optional":       object{"type": "object", "properties": object{"after_ms": object{"type": "number"}, "fallback": object{}}},
 	},
+}
+
+// defaultSchema describes the value of an omitted field.
+var defaultSchema = object{
+	"type": "object", "required": []string{"depth"},
+	"properties": object{"value": object{}, "depth": object{"type": "integer", "minimum": 1}},
 }
 
 // runOperation describes POST /run.
@@ -130,7 +137,7 @@ var runOperation = object{"post": object{
 			},
 			"refs": object{
 				"type":        "string",
-				"description": `Must be "strict" if a command has after, prefer, key, at_each, for_each, require_shards or optional.`,
+				"description": `Must be "strict" if a command has any field besides name, fun, args, kwargs, locs and refs.`,
 			},
 		},
 	}}}},

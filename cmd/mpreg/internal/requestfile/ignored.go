@@ -185,7 +185,7 @@ func (l *linter) checkOptions(s *scope) {
 	}
 	for _, ref := range cmd.Refs {
 		if !slices.Contains(options.ForEach, ref.Pointer) {
-			checkDefault(ref.Pointer, ref.Path)
+			checkDefault(ref.Pointer, slices.Concat(ref.Path, options.ItemPaths[ref.Pointer]))
 			continue
 		}
 		checkDefault(ref.Pointer, options.ItemPaths[ref.Pointer])

@@ -73,6 +73,7 @@ func TestEffectiveFieldsGetNoWarning(t *testing.T) {
 		withCommand("strict", `"after":["a"],"prefer":["p"],"at_each":["s"],"require_shards":1,"optional":{"After_MS":1,"fallback":{"x":1}}`),
 		withCommand("strict", `"refs":{"/args/0":["a","list"]},"for_each":["/args/0"],"item_paths":{"/args/0":["id"]},`+
 			`"defaults":{"/args/0":{"depth":1,"value":{"x":1}},"/for_each":{"depth":1}}`),
+		withCommand("strict", `"refs":{"/args/0":["a"]},"item_paths":{"/args/0":["id"]},"defaults":{"/args/0":{"depth":1}}`),
 	} {
 		if got := warningsOf(t, request); got != nil {
 			t.Errorf("%s: got %q, want no warning", request, got)
