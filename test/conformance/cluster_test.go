@@ -165,11 +165,11 @@ func (c *cluster) endpoint(token string) endpoint {
 }
 
 // writeAccessFile allows the caller every function except "forbidden", one that does not exist,
-// mpreg.describe, and those that replacedRegistration adds.
+// mpreg.describe, and those that scenarios add to their own clusters.
 func writeAccessFile(t *testing.T, p path, name string) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
-	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report"} {
+	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report", "servicetest.*"} {
 		allowed[name] = function{}
 	}
 	for _, name := range slices.Collect(maps.Keys(allowed)) {

@@ -24,3 +24,27 @@ func exactCall(c *cell) {
 	c.wantResult(c.do(graph(joined, step("name", "identity", ref{"join", "arg1", "name"}))), "has a hash")
 	c.wantResult(c.do(graph(joined, step("paths", "identity", ref{"join", "changed"}))), [][]string{{"1", "*", "name"}})
 }
+
+func exactGraph(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	server := c.executingNode().Server
+	testkit.Must(c, exact.Register(servicetest.ParcelsList, server, func(context.Context) ([]servicetest.Parcel, error) {
+		return []servicetest.Parcel{{Entity: servicetest.Entity{ID: 1}, Secret: "ab"}, {Entity: servicetest.Entity{ID: 2}, Secret: "c"}}, nil
+	}, nil))
+	testkit.Must(c, exact.Register(servicetest.RatesQuote, server, func(_ context.Context, p servicetest.Parcel) (*servicetest.Quote, error) {
+		return &servicetest.Quote{Cents: 100*p.ID + len(p.Secret)}, nil
+	}, nil))
+	testkit.Must(c, exact.Register(servicetest.RatesSum, server, func(_ context.Context, quotes []*servicetest.Quote) (int, error) {
+		return 1000*quotes[0].Cents + quotes[1].Cents, nil
+	}, nil))
+	testkit.Must(c, servicetest.RatesSum.Check(c.ctx, c.entry.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute))))
+
+	sum := step("sum", string(servicetest.RatesSum), ref{"quotes"})
+	sum.ItemPaths = map[string][]string{"/args/0": {"result"}}
+	c.wantResult(c.do(graph(
+		step("parcels", string(servicetest.ParcelsList)),
+		forEach(step("quotes", string(servicetest.RatesQuote), ref{"parcels", "result"}), "/args/0"),
+		sum,
+		step("cents", "identity", ref{"sum", "result"}),
+	)), 102_201)
+}

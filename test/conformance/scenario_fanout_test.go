@@ -60,6 +60,46 @@ func mapOverLargeResults(c *cell) {
 	)), strings.Repeat("a", size)+"-"+strings.Repeat("b", size))
 }
 
+// mergeRows is a graph that passes each row through a fan-out, and joins the field "text" of the results.
+func mergeRows(rows ...any) request {
+	joined := step("joined", "join", ref{"copies"}, joinOptions{"-"})
+	joined.ItemPaths = map[string][]string{"/args/0": {"text"}}
+	return graph(step("rows", "identity", append([]any{}, rows...)), forEach(step("copies", "identity", ref{"rows"}), "/args/0"), joined)
+}
+
+// paddedRow returns a result whose size decides whether it stays on its node.
+func paddedRow(key, text string, padding int) map[string]string {
+	return map[string]string{key: text, "padding": strings.Repeat("p", padding)}
+}
+
+func mergeFields(c *cell) {
+	c.wantResult(c.do(mergeRows()), "")
+	for _, padding := range []int{0, 65 << 10} {
+		c.wantResult(c.do(mergeRows(paddedRow("text", "a", padding), paddedRow("text", "b", 0), paddedRow("text", "c", padding))), "a-b-c")
+	}
+}
+
+func mergeMissingField(c *cell) {
+	for _, padding := range []int{0, 65 << 10} {
+		got := c.do(mergeRows(paddedRow("text", "a", 0), paddedRow("other", "b", padding)))
+		c.wantError(got, mpreg.InvalidArgument, no)
+		c.wantDetails(got, details{"command": "joined", "path": []string{"text"}})
+	}
+}
+
+func mergeFallback(c *cell) {
+	merged := step("merged", "identity", ref{"each"})
+	merged.ItemPaths = map[string][]string{"/args/0": {"text"}}
+	for _, want := range []any{"?", nil} {
+		failing := atEach("last-loc", "shard=z")
+		failing.Optional = &optional{Fallback: encode("no object")}
+		if want != nil {
+			failing.Optional.Fallback = encode(map[string]any{"text": want})
+		}
+		c.wantResult(c.do(graph(failing, merged)), []any{want})
+	}
+}
+
 // mapWithFailure maps over a list whose second element makes the function panic.
 func mapWithFailure() request {
 	return graph(

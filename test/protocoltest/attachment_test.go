@@ -172,6 +172,26 @@ func TestAttachedCalls(t *testing.T) {
 	})
 }
 
+// TestPartsOfAttachedResults merges a row of each result of a fan-out, in a request for a stream.
+func TestPartsOfAttachedResults(t *testing.T) {
+	const commands = `{"name":"a","fun":"echo","args":[[1,2]]},
+		{"name":"b","fun":"f","args":[null],"refs":{"/args/0":["a"]},"for_each":["/args/0"]},
+		{"name":"c","fun":"g","args":[null],"refs":{"/args/0":["b"]},"item_paths":{"/args/0":[1]}}`
+	eachPlacement(t, func(t *testing.T, _ *mpreg.Server, caller, worker cborPeer) {
+		caller.Send(`{"role":"rpc","u":"7","refs":"strict","wait_for_route":true,"stream":true,"cmds":[` + commands + `]}`)
+		for range 2 {
+			worker.answer(worker.expect(`"command":"f"`), cborMatrix)
+		}
+		call := worker.read()
+		if got := call.values["/args/0"]; !strings.HasSuffix(got, cborRow1+cborRow1) {
+			t.Errorf("the list arrived as %s with %s, want the second row of each result", call.text, got)
+		}
+		worker.answer(call, cborBlob)
+		caller.expect(`"role":"rpc-item"`, "/item", cborBlob)
+		caller.expect(`"error":null`)
+	})
+}
+
 // TestAttachedResultsInGraphs: a result keeps its type on every way to a later command, although the request
 // is plain JSON.
 func TestAttachedResultsInGraphs(t *testing.T) {

@@ -20,8 +20,10 @@ function plainResponse(name, value) {
 function add(request, command, added) {
   const args = argumentsOf(command);
   for (const [pointer, [name, ...path]] of Object.entries(command.refs ?? {})) {
-    const ref = added.get(name).field(...path);
-    args[pointer.replace("/args/", "")] = command.for_each?.includes(pointer) ? ref.each().field(...(command.item_paths?.[pointer] ?? [])) : ref;
+    const from = added.get(name);
+    const item = command.item_paths?.[pointer] ?? [];
+    const maps = command.for_each?.includes(pointer);
+    args[pointer.replace("/args/", "")] = maps ? from.field(...path).each().field(...item) : from.field(...path, ...item);
   }
   const c = request.add(command.fun, ...args);
   if (command.after) c.after(...command.after.map((name) => added.get(name)));
