@@ -16,22 +16,30 @@ import (
 func TestExactCode(t *testing.T) {
 	eachReleaseSince(t, eighthRelease, func(t *testing.T, old, today *version) {
 		source := exactSource(t)
-		released := newExactModule(t, source, old)
-		releasedCode := released.generate()
-		upgraded := newExactModule(t, source, today)
-		for name, text := range releasedCode {
-			testkit.Must(t, os.WriteFile(filepath.Join(upgraded.dir, name), []byte(text), 0o600))
-		}
-		builds := map[string]exactBuild{"released": released.build(), "upgraded": upgraded.build()}
-		if !maps.Equal(upgraded.generate(), releasedCode) { // otherwise the third build would equal the second
-			builds["regenerated"] = upgraded.build()
-		}
+		services := append(submatches(t, `newCase\("(\w+)"`, readFile(t, source, "generated_cases.go")), "Forms")
+		builds := exactBuilds(t, source, services, old, today)
 		for callerName, caller := range builds {
 			for providerName, provider := range builds {
 				t.Run(callerName+" to "+providerName, func(t *testing.T) { wantExactCalls(t, caller, provider) })
 			}
 		}
 	})
+}
+
+// exactBuilds compiles the program in source as "released", as "upgraded" to today's library, and as "regenerated" too.
+func exactBuilds(t *testing.T, source string, services []string, old, today *version) map[string]exactBuild {
+	t.Helper()
+	released := newExactModule(t, source, old)
+	releasedCode := released.generate(services)
+	upgraded := newExactModule(t, source, today)
+	for name, text := range releasedCode {
+		testkit.Must(t, os.WriteFile(filepath.Join(upgraded.dir, name), []byte(text), 0o600))
+	}
+	builds := map[string]exactBuild{"released": released.build(), "upgraded": upgraded.build()}
+	if !maps.Equal(upgraded.generate(services), releasedCode) { // otherwise the third build would equal the second
+		builds["regenerated"] = upgraded.build()
+	}
+	return builds
 }
 
 // wantExactCalls calls the provider directly, and through a node of the caller's library, so that the versions also
@@ -54,7 +62,8 @@ func exactSource(t *testing.T) string {
 	testkit.Must(t, err)
 	for _, file := range files {
 		name := filepath.Base(file)
-		if name == "doc.go" || name == "oracle_test.go" || strings.HasSuffix(name, "_mpreg.go") {
+		needsToday := strings.Contains(name, "graph")
+		if needsToday || name == "doc.go" || name == "oracle_test.go" || strings.HasSuffix(name, "_mpreg.go") {
 			continue
 		}
 		text := strings.Replace(readFile(t, file), "package exacttest\n", "package main\n", 1)
@@ -63,7 +72,7 @@ func exactSource(t *testing.T) string {
 	return dir
 }
 
-// An exactModule has the program of [exactSource], and depends on one version of the library and the generator.
+// An exactModule has a program with exact interfaces, and depends on one version of the library and the generator.
 type exactModule struct {
 	t       *testing.T
 	dir     string
@@ -83,9 +92,8 @@ func newExactModule(t *testing.T, source string, library *version) exactModule {
 }
 
 // generate runs the generator, and returns its files by name.
-func (m exactModule) generate() map[string]string {
+func (m exactModule) generate(services []string) map[string]string {
 	m.t.Helper()
-	services := append(submatches(m.t, `newCase\("(\w+)"`, readFile(m.t, m.dir, "generated_cases.go")), "Forms")
 	cmd := exec.CommandContext(m.t.Context(), "go", append([]string{"tool", "mpreggen", "-exact"}, services...)...)
 	cmd.Dir = m.dir
 	cmd.Env = environ("GOWORK=off")

@@ -86,6 +86,7 @@ func TestFanOutOnReleasedNodes(t *testing.T) {
 				checkSmallElements(t, client)
 				checkLargeElements(t, coordinator, client)
 				checkTypedGraph(t, client)
+				checkMergedParts(t, client)
 			})
 		}
 	})
@@ -106,6 +107,22 @@ func checkTypedGraph(t *testing.T, client *mpreg.Client) {
 	testkit.Must(t, err)
 	if got, err := mpreg.Get[[]int](response, sums); err != nil || !slices.Equal(got, []int{10, 12}) {
 		t.Errorf("got %v, %v; want [10 12]", got, err)
+	}
+}
+
+// checkMergedParts passes a field of each of some results as one list. Two of the results stay on their nodes.
+func checkMergedParts(t *testing.T, client *mpreg.Client) {
+	t.Helper()
+	r, err := mpreg.ParseRequest(fmt.Appendf(nil, `{"refs":"strict","cmds":[
+		{"name":"list","fun":"echos","args":[{"n":1,"padding":%[1]q},{"n":2},{"n":3,"padding":%[1]q}]},
+		{"name":"rows","fun":"same","args":[null],"refs":{"/args/0":["list"]},"for_each":["/args/0"],"locs":["old-0"]},
+		{"name":"merge","fun":"same","args":[null],"refs":{"/args/0":["rows"]},"item_paths":{"/args/0":["n"]},"locs":["old-1"]}]}`,
+		strings.Repeat("x", 100<<10)))
+	testkit.Must(t, err)
+	response, err := client.Do(t.Context(), r)
+	testkit.Must(t, err)
+	if got := response.Results["merge"].String(); got != "[1,2,3]" {
+		t.Errorf("the merged parts are %.100s, want [1,2,3]", got)
 	}
 }
 
