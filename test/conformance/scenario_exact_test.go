@@ -31,9 +31,10 @@ func exactGraph(c *cell) {
 	testkit.Must(c, exact.Register(servicetest.ParcelsList, server, func(context.Context) ([]servicetest.Parcel, error) {
 		return []servicetest.Parcel{{Entity: servicetest.Entity{ID: 1}, Secret: "ab"}, {Entity: servicetest.Entity{ID: 2}, Secret: "c"}}, nil
 	}, nil))
-	testkit.Must(c, exact.Register(servicetest.RatesQuote, server, func(_ context.Context, p servicetest.Parcel) (*servicetest.Quote, error) {
+	quote := func(_ context.Context, p servicetest.Parcel) (*servicetest.Quote, error) {
 		return &servicetest.Quote{Cents: 100*p.ID + len(p.Secret)}, nil
-	}, nil))
+	}
+	testkit.Must(c, exact.Register(servicetest.RatesQuote, server, quote, nil))
 	testkit.Must(c, exact.Register(servicetest.RatesSum, server, func(_ context.Context, quotes []*servicetest.Quote) (int, error) {
 		return 1000*quotes[0].Cents + quotes[1].Cents, nil
 	}, nil))
