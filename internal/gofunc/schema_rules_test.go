@@ -16,6 +16,8 @@ import (
 // silentCaller takes part in calls of functions without a result.
 type silentCaller struct{ gofunc.Caller }
 
+func (silentCaller) FromExact() bool { return false }
+
 func (silentCaller) Started() {}
 
 // verdicts returns a function that reports whether the node and the schema accept text for a field.

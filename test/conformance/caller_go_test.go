@@ -166,13 +166,6 @@ func (g goCaller) send(ctx context.Context, r request) response {
 }
 
 func (g goCaller) graph(r request) *mpreg.Request {
-	if slices.ContainsFunc(r.commands, func(cmd command) bool { return cmd.ItemPaths != nil && cmd.ForEach == nil }) {
-		parsed, err := mpreg.ParseRequest(encode(r.graph())) // only a definition lets Field select a part of each result
-		if err != nil {
-			panic(err)
-		}
-		return parsed
-	}
 	graph := mpreg.NewRequest()
 	added := map[string]*mpreg.Command{}
 	for _, cmd := range r.commands {
