@@ -44,6 +44,9 @@ type Plan struct {
 	key    *Plan // of a map
 	fields []field
 
+	// carrier is the index in the mirror of the field for the [marshaledKey], or 0 if the struct has no fallback.
+	carrier int
+
 	// shared is set if a copy of a value may share memory with it, so that a method can change its caller's value.
 	shared bool
 
@@ -204,6 +207,10 @@ func (known planner) planFields(p *Plan) error {
 			plan: plan, index: f.Index[0], mirrorIndex: next,
 			name: f.Name, key: key, omitsZero: strings.Contains(options, "omitzero"),
 		})
+		// The generator allows that only for a library's struct, because the methods of a program's own may mask secrets.
+		if plan.form == anyForm && p.carrier == 0 && p.mirror.Field(0).Tag.Get("mpreg") == "fallback" {
+			p.carrier = next
+		}
 		shared = shared || plan.shared
 		next++
 	}

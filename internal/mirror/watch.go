@@ -8,7 +8,7 @@ type Watch struct {
 	value, mirror reflect.Value
 
 	// marks record what the mirror cannot: which memory the argument referred to. There is one for each pointer, slice and
-	// map, and for each shared value that encodes itself, in the order of a depth-first traversal.
+	// map, and for each shared value that may encode itself, in the order of a depth-first traversal.
 	marks []mark
 }
 
@@ -52,12 +52,8 @@ func (w *Watch) record(p *Plan, v reflect.Value) {
 	case !p.shared:
 	case p.form == boxedForm:
 		w.record(p.elem, v)
-	case p.form == structForm:
-		for i := range p.fields {
-			if f := &p.fields[i]; f.plan.shared {
-				w.record(f.plan, v.Field(f.index))
-			}
-		}
+	case p.form == structForm && p.carrier == 0:
+		w.recordFields(p, v)
 	case p.form == arrayForm:
 		w.recordElements(p, v)
 	case p.form == anyForm:
@@ -78,6 +74,9 @@ func (w *Watch) recordContent(p *Plan, v reflect.Value) (state any) {
 	case p.form == encodedForm, p.form == binaryForm:
 		encoding, _ := p.encode(v)
 		return encoding
+	case p.form == structForm: // its mark lets the differ skip those of its fields
+		w.recordFields(p, v)
+		return nil
 	case v.IsNil():
 	case p.form == pointerForm:
 		w.record(p.elem, v.Elem())
@@ -100,6 +99,14 @@ func targetOf(v reflect.Value) any {
 		return nil
 	}
 	return v.Index(0).Addr().Interface()
+}
+
+func (w *Watch) recordFields(p *Plan, v reflect.Value) {
+	for i := range p.fields {
+		if f := &p.fields[i]; f.plan.shared {
+			w.record(f.plan, v.Field(f.index))
+		}
+	}
 }
 
 func (w *Watch) recordElements(p *Plan, v reflect.Value) {
