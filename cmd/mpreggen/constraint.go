@@ -17,11 +17,15 @@ import (
 // buildConstraint returns the go:build line for the output of an interface, or "". The output must be built only where the
 // interface's file is, but it has another name, so the line also states what the name of that file implies.
 func (src source) buildConstraint(declared types.Object) string {
-	file := src.fileAt(declared.Pos())
-	line := goBuildLine(file)
 	if src.excludedFileWith(declared.Name()) != "" { // other systems have the interface too, and share the output
-		return line
+		return goBuildLine(src.fileAt(declared.Pos()))
 	}
+	return src.fileConstraint(declared)
+}
+
+// fileConstraint returns a go:build line that is equivalent to the constraints of the file with a declaration, or "".
+func (src source) fileConstraint(declared types.Object) string {
+	line := goBuildLine(src.fileAt(declared.Pos()))
 	expr, _ := constraint.Parse(line) // nil if there is no line
 	for _, tag := range impliedTags(filepath.Base(src.Fset.Position(declared.Pos()).Filename)) {
 		switch {

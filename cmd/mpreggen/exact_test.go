@@ -30,7 +30,7 @@ func TestWhatCannotBeExact(t *testing.T) {
 		{"Embedded(C, struct{ *base }) error", "an unexported field cannot be sent"},
 		{"Keys(C, map[*string]int) error", "use strings or integers"},
 		{"Streams(C) (func(func(int, error) bool), int, error)", "a stream must be the only result"},
-		{"NoContext() error", "declaring it on the generated client"},
+		{"NoContext() error", "declaring it on BadClient yourself"},
 		{"Close() error", "must have the receiver BadClient"},
 	}
 	text := `package shop; import "context"; type C = context.Context; type Bad interface {`

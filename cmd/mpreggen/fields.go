@@ -23,13 +23,37 @@ func fieldsOf(s *types.Struct) (fields []field) {
 
 // isLocal reports whether the field stays in its process, with -exact. Package internal/mirror applies the same rule at run time.
 func (f field) isLocal() bool {
-	t := f.Type()
+	s, isStruct := f.Type().Underlying().(*types.Struct)
+	isEmpty := isStruct && s.NumFields() == 0
+	return isEmpty || isMutex(f.Type()) || f.Name() == "_" || f.tag.Get("mpreg") == "-"
+}
+
+// isMutex reports whether t is a mutex, or points to one.
+func isMutex(t types.Type) bool {
 	if pointer, ok := types.Unalias(t).(*types.Pointer); ok {
 		t = pointer.Elem()
 	}
-	s, isStruct := f.Type().Underlying().(*types.Struct)
-	isEmpty := isStruct && s.NumFields() == 0
-	return isEmpty || isNamed(t, "sync", "Mutex") || isNamed(t, "sync", "RWMutex") || f.Name() == "_" || f.tag.Get("mpreg") == "-"
+	return isNamed(t, "sync", "Mutex") || isNamed(t, "sync", "RWMutex")
+}
+
+// contains reports whether t or a part of it is as wanted, at any depth. follows selects the fields that count.
+func contains(t types.Type, wanted func(types.Type) bool, follows func(owner types.Type, f field) bool) bool {
+	seen := make(map[types.Type]bool)
+	var search func(t types.Type) bool
+	search = func(t types.Type) bool {
+		if seen[t] {
+			return false
+		}
+		seen[t] = true
+		switch u := t.Underlying().(type) {
+		case interface{ Elem() types.Type }:
+			return wanted(t) || search(u.Elem())
+		case *types.Struct:
+			return wanted(t) || slices.ContainsFunc(fieldsOf(u), func(f field) bool { return follows(t, f) && search(f.Type()) })
+		}
+		return wanted(t)
+	}
+	return search(t)
 }
 
 // holdsData reports whether a user could expect the field to arrive.

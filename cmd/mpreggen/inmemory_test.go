@@ -23,8 +23,10 @@ var outlines = map[string]string{
 	"errors":        `package errors; func Join(...error) error { return nil }`,
 	"io":            `package io; type Reader interface{ Read([]byte) (int, error) }; type Writer interface{ Write([]byte) (int, error) }`,
 	"slices":        `package slices; func Concat[S any](s ...S) S { return s[0] }`,
-	"sync":          `package sync; type Mutex struct{ n int }; type RWMutex struct{ n int }; type Once struct{ n int }`,
-	"time":          `package time; type Time struct{ n *int }; func (Time) IsZero() bool { return false };` + methodPair("Text", "Time"),
+	"sync": `package sync; type Mutex struct{ n int }; type RWMutex struct{ n int }; type Once struct{ n int }
+		type Map struct{ mu Mutex }`,
+	"time": `package time; type Time struct{ n *int }; type Month int; const May Month = 5; type Span struct{ N int }
+		 func (Time) IsZero() bool { return false };` + methodPair("Text", "Time"),
 
 	"github.com/mpreg/mpreg": `package mpreg
 		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string)
@@ -34,12 +36,14 @@ var outlines = map[string]string{
 	"github.com/mpreg/mpreg/exact": `package exact; import "github.com/mpreg/mpreg"
 		func Register[F any](mpreg.Def[F], *mpreg.Server, any, []string, ...mpreg.FuncOption) error { return nil }
 		func Call[F any](interface{ Err() error }, mpreg.Def[F], []mpreg.CallOption, []any, ...any) error { return nil }
+		func Declare[F any](mpreg.Def[F], any) {}
+		func DeclareConstants[T any](map[string]T) {}
 		var ToMirror, FromMirror func(any, any) error`,
 
 	"example.com/other/time": `package time; type Zone int`,
 
 	"example.com/lib/internal/in": `package in; type Code int; type Part struct{ N int }; type Key struct{ n int };` + methodPair("Text", "Key"),
-	"example.com/lib": `package lib; import "example.com/lib/internal/in"
+	"example.com/lib": `package lib; import ("sync"; "example.com/lib/internal/in")
 		type (
 			Open struct{ N int; cache int }
 			Hiding struct{ Parts []struct{ Hash string 'json:"-"' }; cache int }
@@ -62,8 +66,17 @@ var outlines = map[string]string{
 			part struct{ N int }
 			User struct{ N int }
 			Partial struct{ N, n int }
+			Hooked struct{ Done func() }
+			Loose struct{ ID string; Key any }
+			Locked struct{ N int; mu sync.Mutex }
+			Sealed struct{ N int; Cache *part 'mpreg:"-"'; mu sync.Mutex }
+			Option[T any] struct{ ok bool; value T }
+			Color int
+			sealer interface{ seal(interface{ Err() error }) error }
+			Service interface{ sealer }
 		)
-		` + methodPair("JSON", "Open", "Hiding", "HidingEmbedded", "HidingUnsent", "Tree", "Box[T]"),
+		const (Red Color = iota; Green; colors)
+		` + methodPair("JSON", "Loose", "Option[T]", "Open", "Hiding", "HidingEmbedded", "HidingUnsent", "Tree", "Box[T]"),
 }
 
 // methodPair returns the marshal and unmarshal methods of a format for the named types.
@@ -82,11 +95,20 @@ type memoryLoader struct {
 	loaded map[string]*packages.Package
 }
 
+func newMemoryLoader(t *testing.T) *memoryLoader {
+	return &memoryLoader{t: t, files: token.NewFileSet(), loaded: make(map[string]*packages.Package)}
+}
+
 func (l *memoryLoader) Import(path string) (*types.Package, error) {
+	if path == "unsafe" {
+		return types.Unsafe, nil
+	}
 	if l.loaded[path] == nil {
 		pkg, err := l.check(path, outlines[path])
 		testkit.Must(l.t, err)
-		pkg.Module = &packages.Module{Version: "v1.0.0"}
+		if strings.Contains(path, ".") {
+			pkg.Module = &packages.Module{Version: "v1.0.0"}
+		}
 		l.loaded[path] = pkg
 	}
 	return l.loaded[path].Types, nil
@@ -116,6 +138,7 @@ const shopHeader = `package shop
 
 // A generated is the outcome of generating the interface S.
 type generated struct {
+	source   string
 	text     string // with single spaces between its words
 	warnings []string
 	err      error
@@ -124,7 +147,7 @@ type generated struct {
 // generateInMemory generates the interface S of the given declarations, and checks that any output compiles.
 func generateInMemory(t *testing.T, exact bool, declarations string) (out generated) {
 	t.Helper()
-	l := &memoryLoader{t: t, files: token.NewFileSet(), loaded: make(map[string]*packages.Package)}
+	l := newMemoryLoader(t)
 	pkg, _ := l.check(shopPath, shopHeader+declarations)
 	pkg.Imports, pkg.Module = l.loaded, new(packages.Module)
 	src := source{pkg}
@@ -138,6 +161,7 @@ func generateInMemory(t *testing.T, exact bool, declarations string) (out genera
 	if _, err := l.check(shopPath, shopHeader+declarations, string(text)); err != nil {
 		t.Errorf("the output for %s does not compile: %v\n%s", declarations, err, text)
 	}
+	out.source = string(text)
 	out.text = strings.ReplaceAll(strings.Join(strings.Fields(string(text)), " "), "`", "'")
 	return out
 }

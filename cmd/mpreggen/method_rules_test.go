@@ -22,7 +22,7 @@ func TestInterfacesThatAreRefused(t *testing.T) {
 			{having("Do(C) error", "func (*SClient) Do(C) error"), "not a pointer"},
 			{having("Do(C) error", "var RegisterS int"), "RegisterS is already declared"},
 			{having("Do(C) error", "var SDo, SDoDef int"), "SDo is already declared"},
-			{having("do(C) error"), "export it"},
+			{having("do(C) error"), "use an exported method"},
 			{having("Do() error"), "needs a context"},
 			{having("Do(int) error"), "needs a context"},
 			{having("Do(C)"), "add an error"},

@@ -35,6 +35,10 @@ type fieldError struct{ error }
 
 func (m *mirrorSet) ofField(owner types.Type, f field) (types.Type, error) {
 	fail := func(problem error) (types.Type, error) {
+		if m.src.isThirdParty(f.Pkg()) && !errors.Is(problem, errInvalid) { // the user cannot apply the remedies for this field
+			return nil, fieldError{fmt.Errorf(`%s.%s (%s): this field of a library's struct cannot be sent; use a struct of your own, `+
+				`or omit your own field above it with the tag mpreg:"-"`, describe(owner), f.Name(), m.src.Fset.Position(f.Pos()))}
+		}
 		return nil, fieldError{fmt.Errorf(`%s.%s (%s): %w, or omit this field or one above it with the tag mpreg:"-"`,
 			describe(owner), f.Name(), m.src.Fset.Position(f.Pos()), problem)}
 	}
@@ -42,8 +46,7 @@ func (m *mirrorSet) ofField(owner types.Type, f field) (types.Type, error) {
 	if m.mayUseMethods(owner) {
 		unexported = fmt.Errorf("%w, give its struct methods to marshal and unmarshal all of it", unexported)
 	}
-	_, isStruct := f.Type().Underlying().(*types.Struct)
-	if !f.Exported() && (!f.Embedded() || !isStruct) {
+	if !f.Exported() && (!f.Embedded() || !is[*types.Struct](f.Type())) {
 		return fail(unexported)
 	}
 	mirror, err := m.of(f.Type())
@@ -70,6 +73,9 @@ func (m *mirrorSet) isDeclared(t types.Type) bool {
 func (m *mirrorSet) withOrigin(s *types.Struct, original types.Type) *types.Struct {
 	fields := []*types.Var{m.newField("_", types.NewStruct(nil, nil))}
 	tags := []string{fmt.Sprintf("mirrors:%q", fullName(original))}
+	if m.mayFallBack(original) {
+		tags[0] += ` mpreg:"fallback"`
+	}
 	for _, f := range fieldsOf(s) {
 		fields = append(fields, f.Var)
 		tags = append(tags, string(f.tag))
@@ -148,7 +154,6 @@ func hasSameKinds(t, mirror types.Type) bool {
 	if pointer, ok := t.Underlying().(*types.Pointer); ok {
 		return !canBeNil(pointer.Elem())
 	}
-	_, isStruct := t.Underlying().(*types.Struct)
 	_, isSlice := mirror.(*types.Slice)
-	return !isStruct || !isSlice
+	return !is[*types.Struct](t) || !isSlice
 }

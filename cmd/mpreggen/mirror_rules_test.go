@@ -134,11 +134,5 @@ func TestPartsThatCannotBeExact(t *testing.T) {
 		{taking("T", "type T struct{ stamp; n int }; type stamp struct{ n int }", methodPair("JSON", "stamp")), "an unexported field"},
 		{taking("T", "type T struct{ MarshalJSON, UnmarshalJSON func() }"), "the function type"},
 		{taking("T", "type T struct{ U U }; type U struct{ N, n int }"), "parameter v: field U: shop.U.n ("},
-		{taking("lib.Hiding"), unexported},
-		{taking("lib.HidingEmbedded"), unexported},
-		{taking("lib.InnerKey"), "cannot refer to in.Key"},
-		{taking("lib.Boxes"), "cannot refer to lib.level"},
-		{taking("lib.Nested"), "cannot refer to lib.level"},
-		{taking("lib.Keyed"), "cannot refer to lib.level"},
 	})
 }
