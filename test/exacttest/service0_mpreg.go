@@ -43,6 +43,7 @@ func (r Service0Registrar) Register(server *mpreg.Server, impl Service0, locs ..
 
 // Service0Client implements [Service0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service0Client []mpreg.CallOption
 
 var _ Service0 = Service0Client{}
@@ -70,7 +71,7 @@ type Service0BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service0BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service0Struct1Mirror struct {
 	F0 []Service0Struct2Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service0Struct1Mirror) CopyFrom(v *Struct1) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -94,7 +95,7 @@ type Service0Struct2Mirror struct {
 	Struct3 *Service0Struct3Mirror `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service0Struct2Mirror) CopyFrom(v *Struct2) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -108,8 +109,49 @@ type Service0Struct3Mirror struct {
 	F2 int                     `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service0Struct3Mirror) CopyFrom(v *Struct3) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service0Struct3Mirror) CopyTo(v *Struct3) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named4) {
+	_ = (**map[int]*Time)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct1) {
+	_ = (*struct{ F0 []Struct2 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct2) {
+	_ = (*struct {
+		*Struct3 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct3) {
+	_ = (*struct {
+		F0 float64
+		F1 Box[Secret]
+		F2 Level
+	})(runGoGenerate) // run "go generate"
+}

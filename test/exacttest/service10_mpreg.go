@@ -43,6 +43,7 @@ func (r Service10Registrar) Register(server *mpreg.Server, impl Service10, locs 
 
 // Service10Client implements [Service10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service10Client []mpreg.CallOption
 
 var _ Service10 = Service10Client{}
@@ -69,7 +70,7 @@ type Service10BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -84,7 +85,7 @@ type Service10Struct50Mirror struct {
 	F3 map[ID]BigInt           `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct50Mirror) CopyFrom(v *Struct50) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -99,7 +100,7 @@ type Service10Struct51Mirror struct {
 	F3 map[string]Service10TreeMirror `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct51Mirror) CopyFrom(v *Struct51) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -114,7 +115,7 @@ type Service10Struct53Mirror struct {
 	F3 Service10Struct55Mirror            `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct53Mirror) CopyFrom(v *Struct53) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -127,7 +128,7 @@ type Service10Struct54Mirror struct {
 	F1 float64  `json:"F0_"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct54Mirror) CopyFrom(v *Struct54) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -141,7 +142,7 @@ type Service10Struct55Mirror struct {
 	F2 Duration                `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct55Mirror) CopyFrom(v *Struct55) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -154,7 +155,7 @@ type Service10Struct56Mirror struct {
 	F1       Service10Struct58Mirror  `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct56Mirror) CopyFrom(v *Struct56) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,7 +168,7 @@ type Service10Struct57Mirror struct {
 	F1 bool     `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct57Mirror) CopyFrom(v *Struct57) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -182,7 +183,7 @@ type Service10Struct58Mirror struct {
 	F3 ID                             `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct58Mirror) CopyFrom(v *Struct58) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -197,7 +198,7 @@ type Service10Struct59Mirror struct {
 	F3 int                     `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct59Mirror) CopyFrom(v *Struct59) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -210,7 +211,7 @@ type Service10Struct60Mirror struct {
 	F3 Service10BoxSecretMirror       `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service10Struct60Mirror) CopyFrom(v *Struct60) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -218,3 +219,126 @@ func (m *Service10Struct60Mirror) CopyTo(v *Struct60) error { return exact.FromM
 
 // Service10TreeMirror is the form in which exacttest.Tree is sent.
 type Service10TreeMirror map[string]Service10TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named52) {
+	_ = (*[]Level)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct50) {
+	_ = (*struct {
+		F0 Struct51
+		F1 int
+		F2 Named52
+		F3 map[ID]BigInt
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct51) {
+	_ = (*struct {
+		F0 RawMessage
+		F1 string
+		F2 Number
+		F3 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct53) {
+	_ = (*struct {
+		F0 BigInt
+		F1 Level
+		F2 map[Secret]Struct54
+		F3 Struct55
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct54) {
+	_ = (*struct {
+		F0 float64
+		F1 float64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct55) {
+	_ = (*struct {
+		F0 Struct56
+		F1 Struct59
+		F2 Duration
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct56) {
+	_ = (*struct {
+		*Struct57 "json:\"-\" xml:\"-\""
+		F1        Struct58
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct57) {
+	_ = (*struct {
+		F0 Level
+		F1 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct58) {
+	_ = (*struct {
+		F0 Tree
+		F1 []byte
+		F2 Secret
+		F3 ID
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct59) {
+	_ = (*struct {
+		F0 []Time
+		F1 Struct60
+		F2 SecretBytes
+		F3 Level
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct60) {
+	_ = (*struct {
+		lock0 Mutex
+		lock1 Mutex
+		F2    Tree
+		F3    Box[Secret]
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

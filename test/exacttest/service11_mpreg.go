@@ -43,6 +43,7 @@ func (r Service11Registrar) Register(server *mpreg.Server, impl Service11, locs 
 
 // Service11Client implements [Service11] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service11Client []mpreg.CallOption
 
 var _ Service11 = Service11Client{}
@@ -69,7 +70,7 @@ type Service11Struct61Mirror struct {
 	F0 []*Duration `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service11Struct61Mirror) CopyFrom(v *Struct61) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,8 +82,23 @@ type Service11Struct62Mirror struct {
 	F0 map[string]*[2]Addr `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service11Struct62Mirror) CopyFrom(v *Struct62) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service11Struct62Mirror) CopyTo(v *Struct62) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named63) {
+	_ = (*map[string]*[2]Addr)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct61) {
+	_ = (*struct{ F0 []*Duration })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct62) {
+	_ = (*struct{ F0 Named63 })(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service12Registrar) Register(server *mpreg.Server, impl Service12, locs 
 
 // Service12Client implements [Service12] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service12Client []mpreg.CallOption
 
 var _ Service12 = Service12Client{}
@@ -69,7 +70,7 @@ type Service12BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,7 +82,7 @@ type Service12Embedded65Mirror struct {
 	F0 Service12Struct66Mirror `json:"F0,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12Embedded65Mirror) CopyFrom(v *Embedded65) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -96,7 +97,7 @@ type Service12Struct64Mirror struct {
 	F3         map[string]map[string]float64 `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12Struct64Mirror) CopyFrom(v *Struct64) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -110,7 +111,7 @@ type Service12Struct66Mirror struct {
 	F2       [2][]byte                `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12Struct66Mirror) CopyFrom(v *Struct66) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -123,7 +124,7 @@ type Service12Struct67Mirror struct {
 	F2 Time                     `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12Struct67Mirror) CopyFrom(v *Struct67) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -137,8 +138,91 @@ type Service12Struct71Mirror struct {
 	F3 []uint64 `json:"F0_"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service12Struct71Mirror) CopyFrom(v *Struct71) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service12Struct71Mirror) CopyTo(v *Struct71) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded65) {
+	_ = (*struct{ F0 Struct66 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named68) {
+	_ = (*[2]URL)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named69) {
+	_ = (*[2]ID)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named70) {
+	_ = (*[]RawMessage)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named72) {
+	_ = (**float32)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named73) {
+	_ = (*map[string]Struct71)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct64) {
+	_ = (*struct {
+		Embedded65 "json:\"-\" xml:\"-\""
+		F1         map[string]*Named69
+		F2         [2]Named70
+		F3         map[Secret]map[string]float64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct66) {
+	_ = (*struct {
+		F0        map[ID]bool
+		*Struct67 "json:\"-\" xml:\"-\""
+		F2        Named68
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct67) {
+	_ = (*struct {
+		F0    Box[Secret]
+		lock1 Mutex
+		F2    Time
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct71) {
+	_ = (*struct {
+		F0    Named72
+		lock1 Mutex
+		F2    []Addr
+		F3    []uint64
+	})(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service13Registrar) Register(server *mpreg.Server, impl Service13, locs 
 
 // Service13Client implements [Service13] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service13Client []mpreg.CallOption
 
 var _ Service13 = Service13Client{}
@@ -70,7 +71,7 @@ type Service13Embedded77Mirror struct {
 	F1 uint64   `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service13Embedded77Mirror) CopyFrom(v *Embedded77) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service13Embedded78Mirror struct {
 	F0 []byte   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service13Embedded78Mirror) CopyFrom(v *Embedded78) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -95,7 +96,7 @@ type Service13Struct74Mirror struct {
 	F1 float64  `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service13Struct74Mirror) CopyFrom(v *Struct74) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -107,7 +108,7 @@ type Service13Struct75Mirror struct {
 	F0 map[string]Service13TreeMirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service13Struct75Mirror) CopyFrom(v *Struct75) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -122,7 +123,7 @@ type Service13Struct76Mirror struct {
 	Embedded78 Service13Embedded78Mirror `json:"Embedded78,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service13Struct76Mirror) CopyFrom(v *Struct76) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -130,3 +131,44 @@ func (m *Service13Struct76Mirror) CopyTo(v *Struct76) error { return exact.FromM
 
 // Service13TreeMirror is the form in which exacttest.Tree is sent.
 type Service13TreeMirror map[string]Service13TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded77) {
+	_ = (*struct {
+		F0 int8
+		F1 uint64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded78) {
+	_ = (*struct{ F0 RawMessage })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct74) {
+	_ = (*struct {
+		F0 URL
+		F1 float64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct75) {
+	_ = (*struct{ F0 Tree })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct76) {
+	_ = (*struct {
+		F0         *Struct76
+		Embedded77 "json:\"-\" xml:\"-\""
+		F2         int
+		Embedded78 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

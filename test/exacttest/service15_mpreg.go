@@ -43,6 +43,7 @@ func (r Service15Registrar) Register(server *mpreg.Server, impl Service15, locs 
 
 // Service15Client implements [Service15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service15Client []mpreg.CallOption
 
 var _ Service15 = Service15Client{}
@@ -71,7 +72,7 @@ type Service15Struct82Mirror struct {
 	F2 map[ID]map[string]Service15Struct83Mirror `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service15Struct83Mirror struct {
 	F3 *Service15Struct83Mirror       `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -100,7 +101,7 @@ type Service15Struct85Mirror struct {
 	F2 Service15Struct88Mirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct85Mirror) CopyFrom(v *Struct85) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -115,7 +116,7 @@ type Service15Struct86Mirror struct {
 	F3 float32                  `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct86Mirror) CopyFrom(v *Struct86) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -129,7 +130,7 @@ type Service15Struct88Mirror struct {
 	F2       *string                  `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct88Mirror) CopyFrom(v *Struct88) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -142,7 +143,7 @@ type Service15Struct89Mirror struct {
 	F1 []byte   `json:"F1,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service15Struct89Mirror) CopyFrom(v *Struct89) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -150,3 +151,78 @@ func (m *Service15Struct89Mirror) CopyTo(v *Struct89) error { return exact.FromM
 
 // Service15TreeMirror is the form in which exacttest.Tree is sent.
 type Service15TreeMirror map[string]Service15TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named84) {
+	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named87) {
+	_ = (*map[string]bool)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct82) {
+	_ = (*struct {
+		F0 map[string]any
+		F1 Time
+		F2 Named84
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct83) {
+	_ = (*struct {
+		F0 float64
+		F1 Tree
+		F2 *Struct83
+		F3 *Struct83
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct85) {
+	_ = (*struct {
+		F0 Struct86
+		F1 map[string]any
+		F2 Struct88
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct86) {
+	_ = (*struct {
+		F0 Named87
+		F1 *Struct86
+		F2 URL
+		F3 float32
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct88) {
+	_ = (*struct {
+		F0        Addr
+		*Struct89 "json:\"-\" xml:\"-\""
+		F2        *Secret
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct89) {
+	_ = (*struct {
+		F0 int
+		F1 []byte
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service16Registrar) Register(server *mpreg.Server, impl Service16, locs 
 
 // Service16Client implements [Service16] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service16Client []mpreg.CallOption
 
 var _ Service16 = Service16Client{}
@@ -69,7 +70,7 @@ type Service16Struct90Mirror struct {
 	F0 map[string][]*string `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service16Struct90Mirror) CopyFrom(v *Struct90) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -83,8 +84,47 @@ type Service16Struct92Mirror struct {
 	F2 map[string]int `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service16Struct92Mirror) CopyFrom(v *Struct92) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service16Struct92Mirror) CopyTo(v *Struct92) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named91) {
+	_ = (**Secret)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named93) {
+	_ = (**int8)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named94) {
+	_ = (*[]Struct92)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct90) {
+	_ = (*struct{ F0 map[string][]Named91 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct92) {
+	_ = (*struct {
+		F0 map[Secret]Level
+		F1 Named93
+		F2 map[string]int
+	})(runGoGenerate) // run "go generate"
+}

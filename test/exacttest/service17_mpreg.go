@@ -43,6 +43,7 @@ func (r Service17Registrar) Register(server *mpreg.Server, impl Service17, locs 
 
 // Service17Client implements [Service17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service17Client []mpreg.CallOption
 
 var _ Service17 = Service17Client{}
@@ -74,7 +75,7 @@ type Service17Struct95Mirror struct {
 	} `json:"F1,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service17Struct95Mirror) CopyFrom(v *Struct95) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service17Struct96Mirror struct {
 	Struct97 *Service17Struct97Mirror `json:"Struct97"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service17Struct96Mirror) CopyFrom(v *Struct96) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -101,8 +102,39 @@ type Service17Struct97Mirror struct {
 	F3 any      `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service17Struct97Mirror) CopyFrom(v *Struct97) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service17Struct97Mirror) CopyTo(v *Struct97) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct95) {
+	_ = (*struct {
+		F0    *Struct95
+		F1    ***Number
+		lock2 Mutex
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct96) {
+	_ = (*struct {
+		*Struct97 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct97) {
+	_ = (*struct {
+		F0 []byte
+		F1 Secret
+		F2 Secret
+		F3 any
+	})(runGoGenerate) // run "go generate"
+}

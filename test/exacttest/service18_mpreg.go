@@ -43,6 +43,7 @@ func (r Service18Registrar) Register(server *mpreg.Server, impl Service18, locs 
 
 // Service18Client implements [Service18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service18Client []mpreg.CallOption
 
 var _ Service18 = Service18Client{}
@@ -71,7 +72,7 @@ type Service18Struct98Mirror struct {
 	F3 bool                           `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service18Struct98Mirror) CopyFrom(v *Struct98) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service18Struct99Mirror struct {
 	F3 map[int][]byte     `json:"f1_"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service18Struct99Mirror) CopyFrom(v *Struct99) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -94,3 +95,43 @@ func (m *Service18Struct99Mirror) CopyTo(v *Struct99) error { return exact.FromM
 
 // Service18TreeMirror is the form in which exacttest.Tree is sent.
 type Service18TreeMirror map[string]Service18TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named100) {
+	_ = (*map[int]SecretBytes)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct98) {
+	_ = (*struct {
+		F0 *Struct99
+		F1 Tree
+		F2 []map[ID]map[string]Number
+		F3 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct99) {
+	_ = (*struct {
+		F0 map[Secret]float32
+		F1 map[Secret]URL
+		F2 [2]ID
+		F3 Named100
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service20Registrar) Register(server *mpreg.Server, impl Service20, locs 
 
 // Service20Client implements [Service20] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service20Client []mpreg.CallOption
 
 var _ Service20 = Service20Client{}
@@ -69,7 +70,7 @@ type Service20BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -84,7 +85,7 @@ type Service20Embedded113Mirror struct {
 	F3        []map[ID]map[string]Service20TreeMirror `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Embedded113Mirror) CopyFrom(v *embedded113) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -97,7 +98,7 @@ type Service20Embedded115Mirror struct {
 	F1 []byte   `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Embedded115Mirror) CopyFrom(v *Embedded115) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -110,7 +111,7 @@ type Service20Struct110Mirror struct {
 	Embedded113 Service20Embedded113Mirror `json:"Embedded113"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Struct110Mirror) CopyFrom(v *Struct110) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -125,7 +126,7 @@ type Service20Struct111Mirror struct {
 	F3 Time             `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Struct111Mirror) CopyFrom(v *Struct111) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -137,7 +138,7 @@ type Service20Struct114Mirror struct {
 	Embedded115 Service20Embedded115Mirror `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Struct114Mirror) CopyFrom(v *Struct114) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -151,7 +152,7 @@ type Service20Struct116Mirror struct {
 	F2 map[string]Service20TreeMirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service20Struct116Mirror) CopyFrom(v *Struct116) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -159,3 +160,75 @@ func (m *Service20Struct116Mirror) CopyTo(v *Struct116) error { return exact.Fro
 
 // Service20TreeMirror is the form in which exacttest.Tree is sent.
 type Service20TreeMirror map[string]Service20TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded115) {
+	_ = (*struct {
+		F0 Number
+		F1 URL
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named112) {
+	_ = (*map[Secret][]int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct110) {
+	_ = (*struct {
+		F0          Struct111
+		embedded113 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct111) {
+	_ = (*struct {
+		F0 ID
+		F1 ID
+		F2 Named112
+		F3 Time
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct114) {
+	_ = (*struct {
+		Embedded115 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct116) {
+	_ = (*struct {
+		F0 any
+		F1 map[string]any
+		F2 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded113) {
+	_ = (*struct {
+		*Struct114 "json:\"-\" xml:\"-\""
+		F1         []Struct116
+		F2         map[int]Number
+		F3         []map[ID]Tree
+	})(runGoGenerate) // run "go generate"
+}

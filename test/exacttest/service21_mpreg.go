@@ -43,6 +43,7 @@ func (r Service21Registrar) Register(server *mpreg.Server, impl Service21, locs 
 
 // Service21Client implements [Service21] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service21Client []mpreg.CallOption
 
 var _ Service21 = Service21Client{}
@@ -70,7 +71,7 @@ type Service21Struct117Mirror struct {
 	F2 Service21Struct118Mirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service21Struct117Mirror) CopyFrom(v *Struct117) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -83,8 +84,31 @@ type Service21Struct118Mirror struct {
 	F2 *Service21Struct118Mirror `json:"F2,omitempty"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service21Struct118Mirror) CopyFrom(v *Struct118) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service21Struct118Mirror) CopyTo(v *Struct118) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct117) {
+	_ = (*struct {
+		F0 SecretBytes
+		F1 float64
+		F2 Struct118
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct118) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    []Duration
+		F2    *Struct118
+	})(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service23Registrar) Register(server *mpreg.Server, impl Service23, locs 
 
 // Service23Client implements [Service23] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service23Client []mpreg.CallOption
 
 var _ Service23 = Service23Client{}
@@ -70,7 +71,7 @@ type Service23BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service23BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service23Embedded124Mirror struct {
 	F3 *Service23Embedded124Mirror `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service23Embedded124Mirror) CopyFrom(v *embedded124) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -99,7 +100,7 @@ type Service23Embedded125Mirror struct {
 	F1 string                              `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service23Embedded125Mirror) CopyFrom(v *embedded125) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -111,8 +112,48 @@ type Service23Struct123Mirror struct {
 	Embedded124 Service23Embedded124Mirror `json:"Embedded124,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service23Struct123Mirror) CopyFrom(v *Struct123) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service23Struct123Mirror) CopyTo(v *Struct123) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named126) {
+	_ = (**map[string]any)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct123) {
+	_ = (*struct {
+		embedded124 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded124) {
+	_ = (*struct {
+		embedded125 "json:\"-\" xml:\"-\""
+		F1          [2]Named126
+		lock2       Mutex
+		F3          *embedded124
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded125) {
+	_ = (*struct {
+		F0 map[string]Box[Secret]
+		F1 string
+	})(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service24Registrar) Register(server *mpreg.Server, impl Service24, locs 
 
 // Service24Client implements [Service24] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service24Client []mpreg.CallOption
 
 var _ Service24 = Service24Client{}
@@ -69,7 +70,7 @@ type Service24Struct127Mirror struct {
 	F0 [2][]byte `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service24Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,8 +82,18 @@ type Service24Struct128Mirror struct {
 	F0 map[ID]uint64 `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service24Struct128Mirror) CopyFrom(v *Struct128) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service24Struct128Mirror) CopyTo(v *Struct128) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct127) {
+	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct128) {
+	_ = (*struct{ F0 map[ID]uint64 })(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service25Registrar) Register(server *mpreg.Server, impl Service25, locs 
 
 // Service25Client implements [Service25] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service25Client []mpreg.CallOption
 
 var _ Service25 = Service25Client{}
@@ -69,7 +70,7 @@ type Service25BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service25BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service25Struct129Mirror struct {
 	F3 Service25Struct132Mirror `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service25Struct129Mirror) CopyFrom(v *Struct129) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -101,7 +102,7 @@ type Service25Struct130Mirror struct {
 	F3 []byte   `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service25Struct130Mirror) CopyFrom(v *Struct130) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -116,7 +117,7 @@ type Service25Struct132Mirror struct {
 	F3 *Service25Struct132Mirror        `json:"F3,omitempty"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service25Struct132Mirror) CopyFrom(v *Struct132) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -129,8 +130,66 @@ type Service25Struct134Mirror struct {
 	F1 *[2][]byte `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service25Struct134Mirror) CopyFrom(v *Struct134) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service25Struct134Mirror) CopyTo(v *Struct134) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named131) {
+	_ = (*map[ID]Struct130)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named133) {
+	_ = (*map[string]any)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct129) {
+	_ = (*struct {
+		F0 Named131
+		F1 *map[int]URL
+		F2 map[int]Time
+		F3 Struct132
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct130) {
+	_ = (*struct {
+		F0 float64
+		F1 URL
+		F2 float32
+		F3 RawMessage
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct132) {
+	_ = (*struct {
+		F0 Named133
+		F1 map[int]Box[Secret]
+		F2 Addr
+		F3 *Struct132
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct134) {
+	_ = (*struct {
+		F0 [2]bool
+		F1 *[2]URL
+	})(runGoGenerate) // run "go generate"
+}

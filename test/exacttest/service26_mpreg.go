@@ -43,6 +43,7 @@ func (r Service26Registrar) Register(server *mpreg.Server, impl Service26, locs 
 
 // Service26Client implements [Service26] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service26Client []mpreg.CallOption
 
 var _ Service26 = Service26Client{}
@@ -69,7 +70,7 @@ type Service26Struct135Mirror struct {
 	F0 []byte   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service26Struct135Mirror) CopyFrom(v *Struct135) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service26Struct136Mirror struct {
 	F2 map[int]Service26Struct139Mirror  `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service26Struct136Mirror) CopyFrom(v *Struct136) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -97,7 +98,7 @@ type Service26Struct137Mirror struct {
 	F3 bool     `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service26Struct137Mirror) CopyFrom(v *Struct137) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -109,8 +110,52 @@ type Service26Struct139Mirror struct {
 	F0 Duration `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service26Struct139Mirror) CopyFrom(v *Struct139) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service26Struct139Mirror) CopyTo(v *Struct139) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named138) {
+	_ = (*map[ID][]Struct137)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named140) {
+	_ = (*map[string]Duration)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named141) {
+	_ = (*map[int]Named140)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct135) {
+	_ = (*struct{ F0 URL })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct136) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    Named138
+		F2    map[int]Struct139
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct137) {
+	_ = (*struct {
+		F0 ID
+		F1 BigInt
+		F2 URL
+		F3 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct139) {
+	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
+}

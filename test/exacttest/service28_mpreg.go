@@ -43,6 +43,7 @@ func (r Service28Registrar) Register(server *mpreg.Server, impl Service28, locs 
 
 // Service28Client implements [Service28] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service28Client []mpreg.CallOption
 
 var _ Service28 = Service28Client{}
@@ -68,7 +69,7 @@ type Service28Embedded149Mirror struct {
 	F0 map[string]Service28Struct150Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service28Embedded149Mirror) CopyFrom(v *Embedded149) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,7 +82,7 @@ type Service28Struct148Mirror struct {
 	Embedded149 Service28Embedded149Mirror `json:"Embedded149,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service28Struct148Mirror) CopyFrom(v *Struct148) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -94,7 +95,7 @@ type Service28Struct150Mirror struct {
 	F1 []byte   `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service28Struct150Mirror) CopyFrom(v *Struct150) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -102,3 +103,45 @@ func (m *Service28Struct150Mirror) CopyTo(v *Struct150) error { return exact.Fro
 
 // Service28TreeMirror is the form in which exacttest.Tree is sent.
 type Service28TreeMirror map[string]Service28TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded149) {
+	_ = (*struct{ F0 Named151 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named151) {
+	_ = (*map[string]Struct150)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct148) {
+	_ = (*struct {
+		F0          BigInt
+		lock1       Mutex
+		Embedded149 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct150) {
+	_ = (*struct {
+		F0 Duration
+		F1 SecretBytes
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

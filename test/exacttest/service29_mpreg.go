@@ -45,6 +45,7 @@ func (r Service29Registrar) Register(server *mpreg.Server, impl Service29, locs 
 
 // Service29Client implements [Service29] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service29Client []mpreg.CallOption
 
 var _ Service29 = Service29Client{}
@@ -75,7 +76,7 @@ type Service29Embedded156Mirror struct {
 	F0 Duration `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service29Embedded156Mirror) CopyFrom(v *Embedded156) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -88,7 +89,7 @@ type Service29Struct153Mirror struct {
 	F1 map[string]Service29TreeMirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service29Struct153Mirror) CopyFrom(v *Struct153) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -101,7 +102,7 @@ type Service29Struct154Mirror struct {
 	Embedded156 Service29Embedded156Mirror `json:"Embedded156"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service29Struct154Mirror) CopyFrom(v *Struct154) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -113,7 +114,7 @@ type Service29Struct157Mirror struct {
 	F1 Service29Struct158Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service29Struct157Mirror) CopyFrom(v *Struct157) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -125,7 +126,7 @@ type Service29Struct158Mirror struct {
 	F0 any      `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service29Struct158Mirror) CopyFrom(v *Struct158) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -133,3 +134,52 @@ func (m *Service29Struct158Mirror) CopyTo(v *Struct158) error { return exact.Fro
 
 // Service29TreeMirror is the form in which exacttest.Tree is sent.
 type Service29TreeMirror map[string]Service29TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded156) {
+	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named152) {
+	_ = (*[2][]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named155) {
+	_ = (*[2]Number)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct153) {
+	_ = (*struct {
+		F0 *Struct154
+		F1 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct154) {
+	_ = (*struct {
+		F0          Named155
+		Embedded156 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct157) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    Struct158
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct158) {
+	_ = (*struct{ F0 any })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

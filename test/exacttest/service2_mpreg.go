@@ -43,6 +43,7 @@ func (r Service2Registrar) Register(server *mpreg.Server, impl Service2, locs ..
 
 // Service2Client implements [Service2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service2Client []mpreg.CallOption
 
 var _ Service2 = Service2Client{}
@@ -69,7 +70,7 @@ type Service2BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service2BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service2Embedded12Mirror struct {
 	F2 float32                 `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service2Embedded12Mirror) CopyFrom(v *Embedded12) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -97,7 +98,7 @@ type Service2Struct11Mirror struct {
 	F3         map[string][]byte        `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service2Struct11Mirror) CopyFrom(v *Struct11) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -109,8 +110,67 @@ type Service2Struct15Mirror struct {
 	F0 map[ID]int `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service2Struct15Mirror) CopyFrom(v *Struct15) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service2Struct15Mirror) CopyTo(v *Struct15) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded12) {
+	_ = (*struct {
+		F0    Box[Secret]
+		lock1 Mutex
+		F2    float32
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named13) {
+	_ = (*map[ID]ID)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named14) {
+	_ = (*map[Secret]SecretBytes)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named16) {
+	_ = (*[][]float64)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct11) {
+	_ = (*struct {
+		Embedded12 "json:\"-\" xml:\"-\""
+		F1         *Struct11
+		F2         Named13
+		F3         Named14
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct15) {
+	_ = (*struct{ F0 map[ID]Level })(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service31Registrar) Register(server *mpreg.Server, impl Service31, locs 
 
 // Service31Client implements [Service31] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service31Client []mpreg.CallOption
 
 var _ Service31 = Service31Client{}
@@ -69,7 +70,7 @@ type Service31BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service31Embedded170Mirror struct {
 	F1 uint64                      `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Embedded170Mirror) CopyFrom(v *Embedded170) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -96,7 +97,7 @@ type Service31Struct168Mirror struct {
 	F2          [2][]byte                  `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Struct168Mirror) CopyFrom(v *Struct168) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -109,7 +110,7 @@ type Service31Struct169Mirror struct {
 	F1 []byte   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Struct169Mirror) CopyFrom(v *Struct169) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -122,7 +123,7 @@ type Service31Struct171Mirror struct {
 	F1 *Service31Struct173Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Struct171Mirror) CopyFrom(v *Struct171) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -134,7 +135,7 @@ type Service31Struct172Mirror struct {
 	F0 map[string]any `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Struct172Mirror) CopyFrom(v *Struct172) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -143,8 +144,70 @@ func (m *Service31Struct172Mirror) CopyTo(v *Struct172) error { return exact.Fro
 // Service31Struct173Mirror is the form in which exacttest.Struct173 is sent.
 type Service31Struct173Mirror struct{}
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service31Struct173Mirror) CopyFrom(v *Struct173) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service31Struct173Mirror) CopyTo(v *Struct173) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded170) {
+	_ = (*struct {
+		F0 *Embedded170
+		F1 uint64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct168) {
+	_ = (*struct {
+		F0          Struct169
+		Embedded170 "json:\"-\" xml:\"-\""
+		F2          [2]URL
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct169) {
+	_ = (*struct {
+		F0 URL
+		F1 SecretBytes
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct171) {
+	_ = (*struct {
+		F0 Struct172
+		F1 *Struct173
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct172) {
+	_ = (*struct {
+		F0    map[string]any
+		lock1 Mutex
+		lock2 Mutex
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct173) {
+	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
+}

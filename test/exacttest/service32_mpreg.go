@@ -43,6 +43,7 @@ func (r Service32Registrar) Register(server *mpreg.Server, impl Service32, locs 
 
 // Service32Client implements [Service32] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service32Client []mpreg.CallOption
 
 var _ Service32 = Service32Client{}
@@ -70,7 +71,7 @@ type Service32Embedded177Mirror struct {
 	F1        Service32Struct179Mirror  `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Embedded177Mirror) CopyFrom(v *embedded177) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service32Struct174Mirror struct {
 	F0 *Service32Struct174Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Struct174Mirror) CopyFrom(v *Struct174) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -94,7 +95,7 @@ type Service32Struct175Mirror struct {
 	F0 Service32Struct176Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Struct175Mirror) CopyFrom(v *Struct175) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -107,7 +108,7 @@ type Service32Struct176Mirror struct {
 	Embedded177 Service32Embedded177Mirror `json:"Embedded177,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Struct176Mirror) CopyFrom(v *Struct176) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -116,7 +117,7 @@ func (m *Service32Struct176Mirror) CopyTo(v *Struct176) error { return exact.Fro
 // Service32Struct178Mirror is the form in which exacttest.Struct178 is sent.
 type Service32Struct178Mirror struct{}
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Struct178Mirror) CopyFrom(v *Struct178) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -128,8 +129,44 @@ type Service32Struct179Mirror struct {
 	F0 []byte   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service32Struct179Mirror) CopyFrom(v *Struct179) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service32Struct179Mirror) CopyTo(v *Struct179) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct174) {
+	_ = (*struct{ F0 *Struct174 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct175) {
+	_ = (*struct{ F0 Struct176 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct176) {
+	_ = (*struct {
+		F0          map[string]bool
+		embedded177 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct178) {
+	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct179) {
+	_ = (*struct{ F0 []byte })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded177) {
+	_ = (*struct {
+		*Struct178 "json:\"-\" xml:\"-\""
+		F1         Struct179
+	})(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service34Registrar) Register(server *mpreg.Server, impl Service34, locs 
 
 // Service34Client implements [Service34] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service34Client []mpreg.CallOption
 
 var _ Service34 = Service34Client{}
@@ -71,8 +72,17 @@ type Service34Struct186Mirror struct {
 	F2 *Service34Struct186Mirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service34Struct186Mirror) CopyFrom(v *Struct186) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service34Struct186Mirror) CopyTo(v *Struct186) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct186) {
+	_ = (*struct {
+		F0 Number
+		F1 Addr
+		F2 *Struct186
+	})(runGoGenerate) // run "go generate"
+}

@@ -43,6 +43,7 @@ func (r Service36Registrar) Register(server *mpreg.Server, impl Service36, locs 
 
 // Service36Client implements [Service36] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service36Client []mpreg.CallOption
 
 var _ Service36 = Service36Client{}
@@ -69,7 +70,7 @@ type Service36BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -83,7 +84,7 @@ type Service36Embedded190Mirror struct {
 	F2 map[ID]Duration          `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Embedded190Mirror) CopyFrom(v *Embedded190) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -96,7 +97,7 @@ type Service36Embedded192Mirror struct {
 	F1 string   `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Embedded192Mirror) CopyFrom(v *embedded192) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -109,7 +110,7 @@ type Service36Embedded193Mirror struct {
 	F1 int      `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Embedded193Mirror) CopyFrom(v *embedded193) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -121,7 +122,7 @@ type Service36Struct188Mirror struct {
 	F0 map[string]uint64 `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -134,7 +135,7 @@ type Service36Struct189Mirror struct {
 	Embedded190 Service36Embedded190Mirror `json:"Embedded190,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Struct189Mirror) CopyFrom(v *Struct189) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -148,7 +149,7 @@ type Service36Struct191Mirror struct {
 	Embedded193 Service36Embedded193Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Struct191Mirror) CopyFrom(v *Struct191) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -160,7 +161,7 @@ type Service36Struct195Mirror struct {
 	F0 Service36Struct196Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Struct195Mirror) CopyFrom(v *Struct195) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -175,8 +176,96 @@ type Service36Struct196Mirror struct {
 	F3 float32  `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service36Struct196Mirror) CopyFrom(v *Struct196) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service36Struct196Mirror) CopyTo(v *Struct196) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded190) {
+	_ = (*struct {
+		F0 Struct191
+		F1 Box[Secret]
+		F2 Named194
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named194) {
+	_ = (*map[ID]Duration)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named197) {
+	_ = (*map[Secret]Struct195)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct188) {
+	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct189) {
+	_ = (*struct {
+		F0          int
+		Embedded190 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct191) {
+	_ = (*struct {
+		embedded192 "json:\"-\" xml:\"-\""
+		F1          *Struct191
+		lock2       Mutex
+		embedded193 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct195) {
+	_ = (*struct{ F0 Struct196 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct196) {
+	_ = (*struct {
+		F0 float32
+		F1 bool
+		F2 uint64
+		F3 float32
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded192) {
+	_ = (*struct {
+		F0 Addr
+		F1 Secret
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded193) {
+	_ = (*struct {
+		F0 Time
+		F1 Level
+	})(runGoGenerate) // run "go generate"
+}

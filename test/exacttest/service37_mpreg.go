@@ -43,6 +43,7 @@ func (r Service37Registrar) Register(server *mpreg.Server, impl Service37, locs 
 
 // Service37Client implements [Service37] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service37Client []mpreg.CallOption
 
 var _ Service37 = Service37Client{}
@@ -68,7 +69,7 @@ type Service37BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,7 +82,7 @@ type Service37Embedded203Mirror struct {
 	F1        map[ID]map[string]Service37TreeMirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Embedded203Mirror) CopyFrom(v *Embedded203) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -95,7 +96,7 @@ type Service37Struct198Mirror struct {
 	F2        map[int]Service37Struct205Mirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct198Mirror) CopyFrom(v *Struct198) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -110,7 +111,7 @@ type Service37Struct199Mirror struct {
 	F3          []map[int]float32          `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct199Mirror) CopyFrom(v *Struct199) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -124,7 +125,7 @@ type Service37Struct200Mirror struct {
 	Struct202 *Service37Struct202Mirror `json:"Struct202"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct200Mirror) CopyFrom(v *Struct200) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -136,7 +137,7 @@ type Service37Struct201Mirror struct {
 	F0 Duration `json:"F0,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct201Mirror) CopyFrom(v *Struct201) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -149,7 +150,7 @@ type Service37Struct202Mirror struct {
 	F1 int      `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct202Mirror) CopyFrom(v *Struct202) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -162,7 +163,7 @@ type Service37Struct204Mirror struct {
 	F1 int8                     `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct204Mirror) CopyFrom(v *Struct204) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -176,7 +177,7 @@ type Service37Struct205Mirror struct {
 	F2 []int                     `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct205Mirror) CopyFrom(v *Struct205) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -189,7 +190,7 @@ type Service37Struct206Mirror struct {
 	F2 Time     `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service37Struct206Mirror) CopyFrom(v *Struct206) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -197,3 +198,113 @@ func (m *Service37Struct206Mirror) CopyTo(v *Struct206) error { return exact.Fro
 
 // Service37TreeMirror is the form in which exacttest.Tree is sent.
 type Service37TreeMirror map[string]Service37TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded203) {
+	_ = (*struct {
+		*Struct204 "json:\"-\" xml:\"-\""
+		F1         map[ID]Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named207) {
+	_ = (*[]Level)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named208) {
+	_ = (*map[Secret]map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct198) {
+	_ = (*struct {
+		*Struct199 "json:\"-\" xml:\"-\""
+		F1         float64
+		F2         map[int]Struct205
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct199) {
+	_ = (*struct {
+		F0          Struct200
+		Embedded203 "json:\"-\" xml:\"-\""
+		F2          Duration
+		F3          []map[int]float32
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct200) {
+	_ = (*struct {
+		F0         Struct201
+		F1         map[string]BigInt
+		*Struct202 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct201) {
+	_ = (*struct {
+		F0    Duration
+		lock1 Mutex
+		lock2 Mutex
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct202) {
+	_ = (*struct {
+		F0 float64
+		F1 int
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct204) {
+	_ = (*struct {
+		F0 Box[Secret]
+		F1 int8
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct205) {
+	_ = (*struct {
+		F0 map[Secret]map[string]any
+		F1 Struct206
+		F2 Named207
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct206) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    float32
+		F2    Time
+		lock3 Mutex
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

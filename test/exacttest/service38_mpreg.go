@@ -43,6 +43,7 @@ func (r Service38Registrar) Register(server *mpreg.Server, impl Service38, locs 
 
 // Service38Client implements [Service38] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service38Client []mpreg.CallOption
 
 var _ Service38 = Service38Client{}
@@ -71,7 +72,7 @@ type Service38Embedded210Mirror struct {
 	F3        Service38Struct212Mirror  `json:"F0_"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service38Embedded210Mirror) CopyFrom(v *Embedded210) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -86,7 +87,7 @@ type Service38Struct209Mirror struct {
 	Embedded210 Service38Embedded210Mirror `json:"Embedded210,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service38Struct209Mirror) CopyFrom(v *Struct209) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -99,7 +100,7 @@ type Service38Struct211Mirror struct {
 	F1 Time     `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service38Struct211Mirror) CopyFrom(v *Struct211) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -114,7 +115,7 @@ type Service38Struct212Mirror struct {
 	F3 Duration `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service38Struct212Mirror) CopyFrom(v *Struct212) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -126,8 +127,51 @@ type Service38Struct213Mirror struct {
 	F0 map[string][2]*bool `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service38Struct213Mirror) CopyFrom(v *Struct213) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service38Struct213Mirror) CopyTo(v *Struct213) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded210) {
+	_ = (*struct {
+		F0         *float32
+		*Struct211 "json:\"-\" xml:\"-\""
+		lock2      Mutex
+		F3         Struct212
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct209) {
+	_ = (*struct {
+		F0          BigInt
+		F1          map[string]any
+		F2          ID
+		Embedded210 "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct211) {
+	_ = (*struct {
+		F0 ID
+		F1 Time
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct212) {
+	_ = (*struct {
+		F0 URL
+		F1 bool
+		F2 Number
+		F3 Duration
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct213) {
+	_ = (*struct{ F0 map[string][2]*bool })(runGoGenerate) // run "go generate"
+}

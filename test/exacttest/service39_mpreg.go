@@ -43,6 +43,7 @@ func (r Service39Registrar) Register(server *mpreg.Server, impl Service39, locs 
 
 // Service39Client implements [Service39] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service39Client []mpreg.CallOption
 
 var _ Service39 = Service39Client{}
@@ -70,7 +71,7 @@ type Service39Embedded216Mirror struct {
 	F1 []Service39Struct217Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service39Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -84,7 +85,7 @@ type Service39Struct215Mirror struct {
 	F2          map[string]map[string][]any `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service39Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -98,7 +99,7 @@ type Service39Struct217Mirror struct {
 	F2 map[string]Service39TreeMirror `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service39Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -110,7 +111,7 @@ type Service39Struct220Mirror struct {
 	F0 *int8    `json:"F0,omitempty"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service39Struct220Mirror) CopyFrom(v *Struct220) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -118,3 +119,57 @@ func (m *Service39Struct220Mirror) CopyTo(v *Struct220) error { return exact.Fro
 
 // Service39TreeMirror is the form in which exacttest.Tree is sent.
 type Service39TreeMirror map[string]Service39TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named214) {
+	_ = (**ID)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named218) {
+	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named219) {
+	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct215) {
+	_ = (*struct {
+		F0          []byte
+		embedded216 "json:\"-\" xml:\"-\""
+		F2          map[string]Named219
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct217) {
+	_ = (*struct {
+		F0 Addr
+		F1 *Struct217
+		F2 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct220) {
+	_ = (*struct {
+		F0    *int8
+		lock1 Mutex
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded216) {
+	_ = (*struct {
+		F0 bool
+		F1 Named218
+	})(runGoGenerate) // run "go generate"
+}

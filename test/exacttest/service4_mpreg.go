@@ -43,6 +43,7 @@ func (r Service4Registrar) Register(server *mpreg.Server, impl Service4, locs ..
 
 // Service4Client implements [Service4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service4Client []mpreg.CallOption
 
 var _ Service4 = Service4Client{}
@@ -71,7 +72,7 @@ type Service4BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service4BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -84,7 +85,7 @@ type Service4Struct21Mirror struct {
 	F1 []Service4Struct22Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service4Struct21Mirror) CopyFrom(v *Struct21) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -96,8 +97,36 @@ type Service4Struct22Mirror struct {
 	F0 string   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service4Struct22Mirror) CopyFrom(v *Struct22) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service4Struct22Mirror) CopyTo(v *Struct22) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct21) {
+	_ = (*struct {
+		F0 Level
+		F1 []Struct22
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct22) {
+	_ = (*struct{ F0 Number })(runGoGenerate) // run "go generate"
+}

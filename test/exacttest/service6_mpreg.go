@@ -43,6 +43,7 @@ func (r Service6Registrar) Register(server *mpreg.Server, impl Service6, locs ..
 
 // Service6Client implements [Service6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service6Client []mpreg.CallOption
 
 var _ Service6 = Service6Client{}
@@ -69,7 +70,7 @@ type Service6Struct31Mirror struct {
 	F1 *Service6Struct32Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service6Struct31Mirror) CopyFrom(v *Struct31) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -78,7 +79,7 @@ func (m *Service6Struct31Mirror) CopyTo(v *Struct31) error { return exact.FromMi
 // Service6Struct32Mirror is the form in which exacttest.Struct32 is sent.
 type Service6Struct32Mirror struct{}
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service6Struct32Mirror) CopyFrom(v *Struct32) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -93,8 +94,40 @@ type Service6Struct33Mirror struct {
 	F2 BigInt `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service6Struct33Mirror) CopyFrom(v *Struct33) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service6Struct33Mirror) CopyTo(v *Struct33) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named34) {
+	_ = (*map[int]int8)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named35) {
+	_ = (**Named34)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct31) {
+	_ = (*struct {
+		F0 map[int]map[string]any
+		F1 *Struct32
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct32) {
+	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct33) {
+	_ = (*struct {
+		F0    Named35
+		lock1 Mutex
+		F2    BigInt
+	})(runGoGenerate) // run "go generate"
+}

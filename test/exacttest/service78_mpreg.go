@@ -45,6 +45,7 @@ func (r Service78Registrar) Register(server *mpreg.Server, impl Service78, locs 
 
 // Service78Client implements [Service78] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service78Client []mpreg.CallOption
 
 var _ Service78 = Service78Client{}

@@ -45,6 +45,7 @@ func (r Service79Registrar) Register(server *mpreg.Server, impl Service79, locs 
 
 // Service79Client implements [Service79] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service79Client []mpreg.CallOption
 
 var _ Service79 = Service79Client{}

@@ -43,6 +43,7 @@ func (r Service7Registrar) Register(server *mpreg.Server, impl Service7, locs ..
 
 // Service7Client implements [Service7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service7Client []mpreg.CallOption
 
 var _ Service7 = Service7Client{}
@@ -70,7 +71,7 @@ type Service7Embedded38Mirror struct {
 	F1         Service7Struct40Mirror   `json:"F1,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service7Embedded38Mirror) CopyFrom(v *embedded38) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -82,7 +83,7 @@ type Service7Embedded39Mirror struct {
 	F1 string   `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service7Embedded39Mirror) CopyFrom(v *embedded39) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -94,7 +95,7 @@ type Service7Struct36Mirror struct {
 	F0 *Service7Struct36Mirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service7Struct36Mirror) CopyFrom(v *Struct36) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -108,7 +109,7 @@ type Service7Struct37Mirror struct {
 	F2         map[string][2]string     `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service7Struct37Mirror) CopyFrom(v *Struct37) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -120,8 +121,43 @@ type Service7Struct40Mirror struct {
 	F0 map[string]any `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service7Struct40Mirror) CopyFrom(v *Struct40) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service7Struct40Mirror) CopyTo(v *Struct40) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct36) {
+	_ = (*struct{ F0 *Struct36 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct37) {
+	_ = (*struct {
+		embedded38 "json:\"-\" xml:\"-\""
+		F1         Number
+		F2         map[string][2]Number
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct40) {
+	_ = (*struct{ F0 map[string]any })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded38) {
+	_ = (*struct {
+		embedded39 "json:\"-\" xml:\"-\""
+		F1         Struct40
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded39) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    Number
+	})(runGoGenerate) // run "go generate"
+}

@@ -45,6 +45,7 @@ func (r Service80Registrar) Register(server *mpreg.Server, impl Service80, locs 
 
 // Service80Client implements [Service80] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service80Client []mpreg.CallOption
 
 var _ Service80 = Service80Client{}

@@ -43,6 +43,7 @@ func (r Service9Registrar) Register(server *mpreg.Server, impl Service9, locs ..
 
 // Service9Client implements [Service9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Service9Client []mpreg.CallOption
 
 var _ Service9 = Service9Client{}
@@ -69,7 +70,7 @@ type Service9BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service9BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -81,7 +82,7 @@ type Service9Struct47Mirror struct {
 	F0 Duration `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service9Struct47Mirror) CopyFrom(v *Struct47) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -97,8 +98,33 @@ type Service9Struct48Mirror struct {
 	} `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Service9Struct48Mirror) CopyFrom(v *Struct48) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Service9Struct48Mirror) CopyTo(v *Struct48) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named49) {
+	_ = (*map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct47) {
+	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct48) {
+	_ = (*struct{ F0 **Named49 })(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink0Registrar) Register(server *mpreg.Server, impl Sink0, locs ...strin
 
 // Sink0Client implements [Sink0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink0Client []mpreg.CallOption
 
 var _ Sink0 = Sink0Client{}
@@ -139,7 +140,7 @@ type Sink0HeadLevelMirror struct {
 	First int      `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink0HeadLevelMirror) CopyFrom(v *Head[Level]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -152,8 +153,26 @@ type Sink0PackLevelMirror struct {
 	Rest []int                `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink0PackLevelMirror) CopyFrom(v *Pack[Level]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink0PackLevelMirror) CopyTo(v *Pack[Level]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Level]) {
+	_ = (*struct{ First Level })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Level]) {
+	_ = (*struct {
+		Head[Level] "json:\"-\" xml:\"-\""
+		Rest        []Level
+	})(runGoGenerate) // run "go generate"
+}

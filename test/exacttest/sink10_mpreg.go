@@ -68,6 +68,7 @@ func (r Sink10Registrar) Register(server *mpreg.Server, impl Sink10, locs ...str
 
 // Sink10Client implements [Sink10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink10Client []mpreg.CallOption
 
 var _ Sink10 = Sink10Client{}
@@ -142,7 +143,7 @@ type Sink10HeadStruct82Mirror struct {
 	First Sink10Struct82Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink10HeadStruct82Mirror) CopyFrom(v *Head[Struct82]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink10PackStruct82Mirror struct {
 	Rest []Sink10Struct82Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink10PackStruct82Mirror) CopyFrom(v *Pack[Struct82]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -169,7 +170,7 @@ type Sink10Struct82Mirror struct {
 	F2 map[ID]map[string]Sink10Struct83Mirror `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink10Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -184,7 +185,7 @@ type Sink10Struct83Mirror struct {
 	F3 *Sink10Struct83Mirror       `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink10Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -192,3 +193,50 @@ func (m *Sink10Struct83Mirror) CopyTo(v *Struct83) error { return exact.FromMirr
 
 // Sink10TreeMirror is the form in which exacttest.Tree is sent.
 type Sink10TreeMirror map[string]Sink10TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct82]) {
+	_ = (*struct{ First Struct82 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named84) {
+	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct82]) {
+	_ = (*struct {
+		Head[Struct82] "json:\"-\" xml:\"-\""
+		Rest           []Struct82
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct82) {
+	_ = (*struct {
+		F0 map[string]any
+		F1 Time
+		F2 Named84
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct83) {
+	_ = (*struct {
+		F0 float64
+		F1 Tree
+		F2 *Struct83
+		F3 *Struct83
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink11Registrar) Register(server *mpreg.Server, impl Sink11, locs ...str
 
 // Sink11Client implements [Sink11] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink11Client []mpreg.CallOption
 
 var _ Sink11 = Sink11Client{}
@@ -139,7 +140,7 @@ type Sink11HeadFloat64Mirror struct {
 	First float64  `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink11HeadFloat64Mirror) CopyFrom(v *Head[float64]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -152,8 +153,21 @@ type Sink11PackFloat64Mirror struct {
 	Rest []float64               `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink11PackFloat64Mirror) CopyFrom(v *Pack[float64]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink11PackFloat64Mirror) CopyTo(v *Pack[float64]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[float64]) {
+	_ = (*struct{ First float64 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[float64]) {
+	_ = (*struct {
+		Head[float64] "json:\"-\" xml:\"-\""
+		Rest          []float64
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink12Registrar) Register(server *mpreg.Server, impl Sink12, locs ...str
 
 // Sink12Client implements [Sink12] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink12Client []mpreg.CallOption
 
 var _ Sink12 = Sink12Client{}
@@ -142,7 +143,7 @@ type Sink12HeadStruct117Mirror struct {
 	First Sink12Struct117Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink12HeadStruct117Mirror) CopyFrom(v *Head[Struct117]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink12PackStruct117Mirror struct {
 	Rest []Sink12Struct117Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink12PackStruct117Mirror) CopyFrom(v *Pack[Struct117]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -169,7 +170,7 @@ type Sink12Struct117Mirror struct {
 	F2 Sink12Struct118Mirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink12Struct117Mirror) CopyFrom(v *Struct117) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -182,8 +183,44 @@ type Sink12Struct118Mirror struct {
 	F2 *Sink12Struct118Mirror `json:"F2,omitempty"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink12Struct118Mirror) CopyFrom(v *Struct118) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink12Struct118Mirror) CopyTo(v *Struct118) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct117]) {
+	_ = (*struct{ First Struct117 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct117]) {
+	_ = (*struct {
+		Head[Struct117] "json:\"-\" xml:\"-\""
+		Rest            []Struct117
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct117) {
+	_ = (*struct {
+		F0 SecretBytes
+		F1 float64
+		F2 Struct118
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct118) {
+	_ = (*struct {
+		lock0 Mutex
+		F1    []Duration
+		F2    *Struct118
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink13Registrar) Register(server *mpreg.Server, impl Sink13, locs ...str
 
 // Sink13Client implements [Sink13] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink13Client []mpreg.CallOption
 
 var _ Sink13 = Sink13Client{}
@@ -142,7 +143,7 @@ type Sink13HeadStruct127Mirror struct {
 	First Sink13Struct127Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink13HeadStruct127Mirror) CopyFrom(v *Head[Struct127]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink13PackStruct127Mirror struct {
 	Rest []Sink13Struct127Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink13PackStruct127Mirror) CopyFrom(v *Pack[Struct127]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,8 +168,26 @@ type Sink13Struct127Mirror struct {
 	F0 [2][]byte `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink13Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink13Struct127Mirror) CopyTo(v *Struct127) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct127]) {
+	_ = (*struct{ First Struct127 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct127]) {
+	_ = (*struct {
+		Head[Struct127] "json:\"-\" xml:\"-\""
+		Rest            []Struct127
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct127) {
+	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink14Registrar) Register(server *mpreg.Server, impl Sink14, locs ...str
 
 // Sink14Client implements [Sink14] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink14Client []mpreg.CallOption
 
 var _ Sink14 = Sink14Client{}
@@ -142,7 +143,7 @@ type Sink14HeadStruct147Mirror struct {
 	First Sink14Struct147Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink14HeadStruct147Mirror) CopyFrom(v *Head[Struct147]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink14PackStruct147Mirror struct {
 	Rest []Sink14Struct147Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink14PackStruct147Mirror) CopyFrom(v *Pack[Struct147]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -169,8 +170,35 @@ type Sink14Struct147Mirror struct {
 	F2 string                 `json:"F2,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink14Struct147Mirror) CopyFrom(v *Struct147) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink14Struct147Mirror) CopyTo(v *Struct147) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct147]) {
+	_ = (*struct{ First Struct147 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct147]) {
+	_ = (*struct {
+		Head[Struct147] "json:\"-\" xml:\"-\""
+		Rest            []Struct147
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct147) {
+	_ = (*struct {
+		F0 *Struct147
+		F1 *Struct147
+		F2 Secret
+	})(runGoGenerate) // run "go generate"
+}

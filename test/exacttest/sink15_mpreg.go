@@ -68,6 +68,7 @@ func (r Sink15Registrar) Register(server *mpreg.Server, impl Sink15, locs ...str
 
 // Sink15Client implements [Sink15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink15Client []mpreg.CallOption
 
 var _ Sink15 = Sink15Client{}
@@ -142,7 +143,7 @@ type Sink15BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -156,7 +157,7 @@ type Sink15Embedded160Mirror struct {
 	F2 map[int]Sink15BoxSecretMirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15Embedded160Mirror) CopyFrom(v *embedded160) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -168,7 +169,7 @@ type Sink15HeadStruct159Mirror struct {
 	First Sink15Struct159Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15HeadStruct159Mirror) CopyFrom(v *Head[Struct159]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -181,7 +182,7 @@ type Sink15PackStruct159Mirror struct {
 	Rest []Sink15Struct159Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15PackStruct159Mirror) CopyFrom(v *Pack[Struct159]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -198,7 +199,7 @@ type Sink15Struct159Mirror struct {
 	} `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15Struct159Mirror) CopyFrom(v *Struct159) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -211,7 +212,7 @@ type Sink15Struct161Mirror struct {
 	F1 bool     `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15Struct161Mirror) CopyFrom(v *Struct161) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -223,7 +224,7 @@ type Sink15Struct163Mirror struct {
 	F0 map[string]bool `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15Struct163Mirror) CopyFrom(v *Struct163) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -235,8 +236,83 @@ type Sink15Struct164Mirror struct {
 	F0 Sink15BoxSecretMirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink15Struct164Mirror) CopyFrom(v *Struct164) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink15Struct164Mirror) CopyTo(v *Struct164) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct159]) {
+	_ = (*struct{ First Struct159 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named162) {
+	_ = (*map[int]Box[Secret])(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named165) {
+	_ = (*[]bool)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct159]) {
+	_ = (*struct {
+		Head[Struct159] "json:\"-\" xml:\"-\""
+		Rest            []Struct159
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct159) {
+	_ = (*struct {
+		embedded160 "json:\"-\" xml:\"-\""
+		F1          Struct163
+		F2          []Struct164
+		F3          *Named165
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct161) {
+	_ = (*struct {
+		F0 SecretBytes
+		F1 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct163) {
+	_ = (*struct{ F0 map[Secret]bool })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct164) {
+	_ = (*struct{ F0 Box[Secret] })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded160) {
+	_ = (*struct {
+		F0 Struct161
+		F1 SecretBytes
+		F2 Named162
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink16Registrar) Register(server *mpreg.Server, impl Sink16, locs ...str
 
 // Sink16Client implements [Sink16] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink16Client []mpreg.CallOption
 
 var _ Sink16 = Sink16Client{}
@@ -142,7 +143,7 @@ type Sink16Embedded184Mirror struct {
 	F0 string   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink16Embedded184Mirror) CopyFrom(v *Embedded184) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -154,7 +155,7 @@ type Sink16HeadStruct182Mirror struct {
 	First Sink16Struct182Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink16HeadStruct182Mirror) CopyFrom(v *Head[Struct182]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,7 +168,7 @@ type Sink16PackStruct182Mirror struct {
 	Rest []Sink16Struct182Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink16PackStruct182Mirror) CopyFrom(v *Pack[Struct182]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -184,7 +185,7 @@ type Sink16Struct182Mirror struct {
 	} `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink16Struct182Mirror) CopyFrom(v *Struct182) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -198,8 +199,51 @@ type Sink16Struct183Mirror struct {
 	F3          []byte                  `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink16Struct183Mirror) CopyFrom(v *Struct183) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink16Struct183Mirror) CopyTo(v *Struct183) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded184) {
+	_ = (*struct{ F0 Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct182]) {
+	_ = (*struct{ First Struct182 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct182]) {
+	_ = (*struct {
+		Head[Struct182] "json:\"-\" xml:\"-\""
+		Rest            []Struct182
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct182) {
+	_ = (*struct {
+		*Struct183 "json:\"-\" xml:\"-\""
+		F1         *Struct182
+		F2         [][]string
+		F3         map[int]**float64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct183) {
+	_ = (*struct {
+		lock0       Mutex
+		F1          Time
+		Embedded184 "json:\"-\" xml:\"-\""
+		F3          URL
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink17Registrar) Register(server *mpreg.Server, impl Sink17, locs ...str
 
 // Sink17Client implements [Sink17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink17Client []mpreg.CallOption
 
 var _ Sink17 = Sink17Client{}
@@ -142,7 +143,7 @@ type Sink17HeadStruct188Mirror struct {
 	First *Sink17Struct188Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink17HeadStruct188Mirror) CopyFrom(v *Head[*Struct188]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink17PackStruct188Mirror struct {
 	Rest []*Sink17Struct188Mirror  `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink17PackStruct188Mirror) CopyFrom(v *Pack[*Struct188]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,8 +168,26 @@ type Sink17Struct188Mirror struct {
 	F0 map[string]uint64 `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink17Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink17Struct188Mirror) CopyTo(v *Struct188) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[*Struct188]) {
+	_ = (*struct{ First *Struct188 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[*Struct188]) {
+	_ = (*struct {
+		Head[*Struct188] "json:\"-\" xml:\"-\""
+		Rest             []*Struct188
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct188) {
+	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
+}

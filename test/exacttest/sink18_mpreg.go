@@ -68,6 +68,7 @@ func (r Sink18Registrar) Register(server *mpreg.Server, impl Sink18, locs ...str
 
 // Sink18Client implements [Sink18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink18Client []mpreg.CallOption
 
 var _ Sink18 = Sink18Client{}
@@ -143,7 +144,7 @@ type Sink18Embedded216Mirror struct {
 	F1 []Sink18Struct217Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink18Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink18HeadStruct215Mirror struct {
 	First Sink18Struct215Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink18HeadStruct215Mirror) CopyFrom(v *Head[Struct215]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -168,7 +169,7 @@ type Sink18PackStruct215Mirror struct {
 	Rest []Sink18Struct215Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink18PackStruct215Mirror) CopyFrom(v *Pack[Struct215]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -182,7 +183,7 @@ type Sink18Struct215Mirror struct {
 	F2          map[string]map[string][]any `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink18Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -196,7 +197,7 @@ type Sink18Struct217Mirror struct {
 	F2 map[string]Sink18TreeMirror `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink18Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -204,3 +205,57 @@ func (m *Sink18Struct217Mirror) CopyTo(v *Struct217) error { return exact.FromMi
 
 // Sink18TreeMirror is the form in which exacttest.Tree is sent.
 type Sink18TreeMirror map[string]Sink18TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct215]) {
+	_ = (*struct{ First Struct215 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named218) {
+	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named219) {
+	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct215]) {
+	_ = (*struct {
+		Head[Struct215] "json:\"-\" xml:\"-\""
+		Rest            []Struct215
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct215) {
+	_ = (*struct {
+		F0          []byte
+		embedded216 "json:\"-\" xml:\"-\""
+		F2          map[string]Named219
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct217) {
+	_ = (*struct {
+		F0 Addr
+		F1 *Struct217
+		F2 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded216) {
+	_ = (*struct {
+		F0 bool
+		F1 Named218
+	})(runGoGenerate) // run "go generate"
+}

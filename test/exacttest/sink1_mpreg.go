@@ -78,6 +78,7 @@ func (r Sink1Registrar) Register(server *mpreg.Server, impl Sink1, locs ...strin
 
 // Sink1Client implements [Sink1] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink1Client []mpreg.CallOption
 
 var _ Sink1 = Sink1Client{}
@@ -170,7 +171,7 @@ type Sink1HeadSecretMirror struct {
 	} `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink1HeadSecretMirror) CopyFrom(v *Head[*[]Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -185,8 +186,26 @@ type Sink1PackSecretMirror struct {
 	} `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink1PackSecretMirror) CopyFrom(v *Pack[*[]Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink1PackSecretMirror) CopyTo(v *Pack[*[]Secret]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[*[]Secret]) {
+	_ = (*struct{ First *[]Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[*[]Secret]) {
+	_ = (*struct {
+		Head[*[]Secret] "json:\"-\" xml:\"-\""
+		Rest            []*[]Secret
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}

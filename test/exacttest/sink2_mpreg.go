@@ -68,6 +68,7 @@ func (r Sink2Registrar) Register(server *mpreg.Server, impl Sink2, locs ...strin
 
 // Sink2Client implements [Sink2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink2Client []mpreg.CallOption
 
 var _ Sink2 = Sink2Client{}
@@ -142,7 +143,7 @@ type Sink2HeadByteMirror struct {
 	First []byte   `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink2HeadByteMirror) CopyFrom(v *Head[[]byte]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,8 +156,21 @@ type Sink2PackByteMirror struct {
 	Rest [][]byte            `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink2PackByteMirror) CopyFrom(v *Pack[[]byte]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink2PackByteMirror) CopyTo(v *Pack[[]byte]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[[]byte]) {
+	_ = (*struct{ First []byte })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[[]byte]) {
+	_ = (*struct {
+		Head[[]byte] "json:\"-\" xml:\"-\""
+		Rest         [][]byte
+	})(runGoGenerate) // run "go generate"
+}

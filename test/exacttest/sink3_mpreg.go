@@ -68,6 +68,7 @@ func (r Sink3Registrar) Register(server *mpreg.Server, impl Sink3, locs ...strin
 
 // Sink3Client implements [Sink3] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink3Client []mpreg.CallOption
 
 var _ Sink3 = Sink3Client{}
@@ -142,7 +143,7 @@ type Sink3HeadHeadTimeMirror struct {
 	First *Sink3HeadTimeMirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink3HeadHeadTimeMirror) CopyFrom(v *Head[*Head[Time]]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -154,7 +155,7 @@ type Sink3HeadTimeMirror struct {
 	First Time     `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink3HeadTimeMirror) CopyFrom(v *Head[Time]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,8 +168,26 @@ type Sink3PackHeadTimeMirror struct {
 	Rest []*Sink3HeadTimeMirror  `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink3PackHeadTimeMirror) CopyFrom(v *Pack[*Head[Time]]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink3PackHeadTimeMirror) CopyTo(v *Pack[*Head[Time]]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[*Head[Time]]) {
+	_ = (*struct{ First *Head[Time] })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Time]) {
+	_ = (*struct{ First Time })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[*Head[Time]]) {
+	_ = (*struct {
+		Head[*Head[Time]] "json:\"-\" xml:\"-\""
+		Rest              []*Head[Time]
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink4Registrar) Register(server *mpreg.Server, impl Sink4, locs ...strin
 
 // Sink4Client implements [Sink4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink4Client []mpreg.CallOption
 
 var _ Sink4 = Sink4Client{}
@@ -142,7 +143,7 @@ type Sink4HeadMapIDUint64Mirror struct {
 	First map[ID]uint64 `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink4HeadMapIDUint64Mirror) CopyFrom(v *Head[map[ID]uint64]) error {
 	return exact.ToMirror(m, v)
 }
@@ -159,7 +160,7 @@ type Sink4PackMapIDUint64Mirror struct {
 	Rest []map[ID]uint64            `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink4PackMapIDUint64Mirror) CopyFrom(v *Pack[map[ID]uint64]) error {
 	return exact.ToMirror(m, v)
 }
@@ -167,4 +168,17 @@ func (m *Sink4PackMapIDUint64Mirror) CopyFrom(v *Pack[map[ID]uint64]) error {
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink4PackMapIDUint64Mirror) CopyTo(v *Pack[map[ID]uint64]) error {
 	return exact.FromMirror(v, m)
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[map[ID]uint64]) {
+	_ = (*struct{ First map[ID]uint64 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[map[ID]uint64]) {
+	_ = (*struct {
+		Head[map[ID]uint64] "json:\"-\" xml:\"-\""
+		Rest                []map[ID]uint64
+	})(runGoGenerate) // run "go generate"
 }

@@ -68,6 +68,7 @@ func (r Sink5Registrar) Register(server *mpreg.Server, impl Sink5, locs ...strin
 
 // Sink5Client implements [Sink5] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink5Client []mpreg.CallOption
 
 var _ Sink5 = Sink5Client{}
@@ -139,7 +140,7 @@ type Sink5HeadAddrMirror struct {
 	First Addr     `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink5HeadAddrMirror) CopyFrom(v *Head[Addr]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -152,8 +153,21 @@ type Sink5PackAddrMirror struct {
 	Rest []Addr              `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink5PackAddrMirror) CopyFrom(v *Pack[Addr]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink5PackAddrMirror) CopyTo(v *Pack[Addr]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Addr]) {
+	_ = (*struct{ First Addr })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Addr]) {
+	_ = (*struct {
+		Head[Addr] "json:\"-\" xml:\"-\""
+		Rest       []Addr
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink6Registrar) Register(server *mpreg.Server, impl Sink6, locs ...strin
 
 // Sink6Client implements [Sink6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink6Client []mpreg.CallOption
 
 var _ Sink6 = Sink6Client{}
@@ -142,7 +143,7 @@ type Sink6HeadStruct17Mirror struct {
 	First Sink6Struct17Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink6HeadStruct17Mirror) CopyFrom(v *Head[Struct17]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,7 +156,7 @@ type Sink6PackStruct17Mirror struct {
 	Rest []Sink6Struct17Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink6PackStruct17Mirror) CopyFrom(v *Pack[Struct17]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -169,7 +170,7 @@ type Sink6Struct17Mirror struct {
 	F2 bool                  `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink6Struct17Mirror) CopyFrom(v *Struct17) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -183,7 +184,7 @@ type Sink6Struct19Mirror struct {
 	F3 Sink6Struct20Mirror `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink6Struct19Mirror) CopyFrom(v *Struct19) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -195,8 +196,50 @@ type Sink6Struct20Mirror struct {
 	F0 Duration `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink6Struct20Mirror) CopyFrom(v *Struct20) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink6Struct20Mirror) CopyTo(v *Struct20) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct17]) {
+	_ = (*struct{ First Struct17 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named18) {
+	_ = (*[][]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct17]) {
+	_ = (*struct {
+		Head[Struct17] "json:\"-\" xml:\"-\""
+		Rest           []Struct17
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct17) {
+	_ = (*struct {
+		F0 [][]Named18
+		F1 []Struct19
+		F2 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct19) {
+	_ = (*struct {
+		F0    []byte
+		lock1 Mutex
+		F2    map[ID]any
+		F3    Struct20
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct20) {
+	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink7Registrar) Register(server *mpreg.Server, impl Sink7, locs ...strin
 
 // Sink7Client implements [Sink7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink7Client []mpreg.CallOption
 
 var _ Sink7 = Sink7Client{}
@@ -139,7 +140,7 @@ type Sink7HeadIDMirror struct {
 	First ID       `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink7HeadIDMirror) CopyFrom(v *Head[ID]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -152,8 +153,21 @@ type Sink7PackIDMirror struct {
 	Rest []ID              `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink7PackIDMirror) CopyFrom(v *Pack[ID]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink7PackIDMirror) CopyTo(v *Pack[ID]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[ID]) {
+	_ = (*struct{ First ID })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[ID]) {
+	_ = (*struct {
+		Head[ID] "json:\"-\" xml:\"-\""
+		Rest     []ID
+	})(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink8Registrar) Register(server *mpreg.Server, impl Sink8, locs ...strin
 
 // Sink8Client implements [Sink8] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink8Client []mpreg.CallOption
 
 var _ Sink8 = Sink8Client{}
@@ -142,7 +143,7 @@ type Sink8BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink8BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -154,7 +155,7 @@ type Sink8HeadStruct48Mirror struct {
 	First Sink8Struct48Mirror `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink8HeadStruct48Mirror) CopyFrom(v *Head[Struct48]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -167,7 +168,7 @@ type Sink8PackStruct48Mirror struct {
 	Rest []Sink8Struct48Mirror   `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink8PackStruct48Mirror) CopyFrom(v *Pack[Struct48]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -183,8 +184,41 @@ type Sink8Struct48Mirror struct {
 	} `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink8Struct48Mirror) CopyFrom(v *Struct48) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink8Struct48Mirror) CopyTo(v *Struct48) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Struct48]) {
+	_ = (*struct{ First Struct48 })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named49) {
+	_ = (*map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[Struct48]) {
+	_ = (*struct {
+		Head[Struct48] "json:\"-\" xml:\"-\""
+		Rest           []Struct48
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct48) {
+	_ = (*struct{ F0 **Named49 })(runGoGenerate) // run "go generate"
+}

@@ -68,6 +68,7 @@ func (r Sink9Registrar) Register(server *mpreg.Server, impl Sink9, locs ...strin
 
 // Sink9Client implements [Sink9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Sink9Client []mpreg.CallOption
 
 var _ Sink9 = Sink9Client{}
@@ -142,7 +143,7 @@ type Sink9Head2LevelMirror struct {
 	First [2][]*int `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink9Head2LevelMirror) CopyFrom(v *Head[[2][]*Level]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -155,8 +156,26 @@ type Sink9Pack2LevelMirror struct {
 	Rest [][2][]*int           `json:"rest,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Sink9Pack2LevelMirror) CopyFrom(v *Pack[[2][]*Level]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Sink9Pack2LevelMirror) CopyTo(v *Pack[[2][]*Level]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[[2][]*Level]) {
+	_ = (*struct{ First [2][]*Level })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pack[[2][]*Level]) {
+	_ = (*struct {
+		Head[[2][]*Level] "json:\"-\" xml:\"-\""
+		Rest              [][2][]*Level
+	})(runGoGenerate) // run "go generate"
+}

@@ -56,6 +56,7 @@ func (r Source0Registrar) Register(server *mpreg.Server, impl Source0, locs ...s
 
 // Source0Client implements [Source0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source0Client []mpreg.CallOption
 
 var _ Source0 = Source0Client{}
@@ -86,4 +87,9 @@ type Source0ListOutput struct {
 // Source0MakeOutput is the result of [Source0Make].
 type Source0MakeOutput struct {
 	Result int `json:"result"`
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
 }

@@ -56,6 +56,7 @@ func (r Source10Registrar) Register(server *mpreg.Server, impl Source10, locs ..
 
 // Source10Client implements [Source10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source10Client []mpreg.CallOption
 
 var _ Source10 = Source10Client{}
@@ -96,7 +97,7 @@ type Source10Struct82Mirror struct {
 	F2 map[ID]map[string]Source10Struct83Mirror `json:"F2,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source10Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -111,7 +112,7 @@ type Source10Struct83Mirror struct {
 	F3 *Source10Struct83Mirror       `json:"F3,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source10Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -119,3 +120,37 @@ func (m *Source10Struct83Mirror) CopyTo(v *Struct83) error { return exact.FromMi
 
 // Source10TreeMirror is the form in which exacttest.Tree is sent.
 type Source10TreeMirror map[string]Source10TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named84) {
+	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct82) {
+	_ = (*struct {
+		F0 map[string]any
+		F1 Time
+		F2 Named84
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct83) {
+	_ = (*struct {
+		F0 float64
+		F1 Tree
+		F2 *Struct83
+		F3 *Struct83
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}

@@ -56,6 +56,7 @@ func (r Source11Registrar) Register(server *mpreg.Server, impl Source11, locs ..
 
 // Source11Client implements [Source11] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source11Client []mpreg.CallOption
 
 var _ Source11 = Source11Client{}

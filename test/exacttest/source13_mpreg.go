@@ -56,6 +56,7 @@ func (r Source13Registrar) Register(server *mpreg.Server, impl Source13, locs ..
 
 // Source13Client implements [Source13] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source13Client []mpreg.CallOption
 
 var _ Source13 = Source13Client{}
@@ -94,8 +95,13 @@ type Source13Struct127Mirror struct {
 	F0 [2][]byte `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source13Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source13Struct127Mirror) CopyTo(v *Struct127) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct127) {
+	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
+}

@@ -56,6 +56,7 @@ func (r Source14Registrar) Register(server *mpreg.Server, impl Source14, locs ..
 
 // Source14Client implements [Source14] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source14Client []mpreg.CallOption
 
 var _ Source14 = Source14Client{}
@@ -96,8 +97,22 @@ type Source14Struct147Mirror struct {
 	F2 string                   `json:"F2,string"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source14Struct147Mirror) CopyFrom(v *Struct147) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source14Struct147Mirror) CopyTo(v *Struct147) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct147) {
+	_ = (*struct {
+		F0 *Struct147
+		F1 *Struct147
+		F2 Secret
+	})(runGoGenerate) // run "go generate"
+}

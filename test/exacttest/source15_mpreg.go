@@ -56,6 +56,7 @@ func (r Source15Registrar) Register(server *mpreg.Server, impl Source15, locs ..
 
 // Source15Client implements [Source15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source15Client []mpreg.CallOption
 
 var _ Source15 = Source15Client{}
@@ -94,7 +95,7 @@ type Source15BoxSecretMirror struct {
 	Content string   `json:"Content"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -108,7 +109,7 @@ type Source15Embedded160Mirror struct {
 	F2 map[int]Source15BoxSecretMirror `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15Embedded160Mirror) CopyFrom(v *embedded160) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -125,7 +126,7 @@ type Source15Struct159Mirror struct {
 	} `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15Struct159Mirror) CopyFrom(v *Struct159) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -138,7 +139,7 @@ type Source15Struct161Mirror struct {
 	F1 bool     `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15Struct161Mirror) CopyFrom(v *Struct161) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -150,7 +151,7 @@ type Source15Struct163Mirror struct {
 	F0 map[string]bool `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15Struct163Mirror) CopyFrom(v *Struct163) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -162,8 +163,70 @@ type Source15Struct164Mirror struct {
 	F0 Source15BoxSecretMirror `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source15Struct164Mirror) CopyFrom(v *Struct164) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source15Struct164Mirror) CopyTo(v *Struct164) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Box[Secret]) {
+	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named162) {
+	_ = (*map[int]Box[Secret])(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named165) {
+	_ = (*[]bool)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *SecretBytes) {
+	_ = (*[]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct159) {
+	_ = (*struct {
+		embedded160 "json:\"-\" xml:\"-\""
+		F1          Struct163
+		F2          []Struct164
+		F3          *Named165
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct161) {
+	_ = (*struct {
+		F0 SecretBytes
+		F1 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct163) {
+	_ = (*struct{ F0 map[Secret]bool })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct164) {
+	_ = (*struct{ F0 Box[Secret] })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded160) {
+	_ = (*struct {
+		F0 Struct161
+		F1 SecretBytes
+		F2 Named162
+	})(runGoGenerate) // run "go generate"
+}

@@ -56,6 +56,7 @@ func (r Source16Registrar) Register(server *mpreg.Server, impl Source16, locs ..
 
 // Source16Client implements [Source16] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source16Client []mpreg.CallOption
 
 var _ Source16 = Source16Client{}
@@ -94,7 +95,7 @@ type Source16Embedded184Mirror struct {
 	F0 string   `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source16Embedded184Mirror) CopyFrom(v *Embedded184) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -111,7 +112,7 @@ type Source16Struct182Mirror struct {
 	} `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source16Struct182Mirror) CopyFrom(v *Struct182) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -125,8 +126,38 @@ type Source16Struct183Mirror struct {
 	F3          []byte                    `json:"F3"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source16Struct183Mirror) CopyFrom(v *Struct183) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source16Struct183Mirror) CopyTo(v *Struct183) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Embedded184) {
+	_ = (*struct{ F0 Secret })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct182) {
+	_ = (*struct {
+		*Struct183 "json:\"-\" xml:\"-\""
+		F1         *Struct182
+		F2         [][]string
+		F3         map[int]**float64
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct183) {
+	_ = (*struct {
+		lock0       Mutex
+		F1          Time
+		Embedded184 "json:\"-\" xml:\"-\""
+		F3          URL
+	})(runGoGenerate) // run "go generate"
+}

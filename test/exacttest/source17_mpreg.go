@@ -56,6 +56,7 @@ func (r Source17Registrar) Register(server *mpreg.Server, impl Source17, locs ..
 
 // Source17Client implements [Source17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source17Client []mpreg.CallOption
 
 var _ Source17 = Source17Client{}
@@ -94,8 +95,13 @@ type Source17Struct188Mirror struct {
 	F0 map[string]uint64 `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source17Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source17Struct188Mirror) CopyTo(v *Struct188) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct188) {
+	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
+}

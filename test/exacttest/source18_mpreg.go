@@ -56,6 +56,7 @@ func (r Source18Registrar) Register(server *mpreg.Server, impl Source18, locs ..
 
 // Source18Client implements [Source18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source18Client []mpreg.CallOption
 
 var _ Source18 = Source18Client{}
@@ -95,7 +96,7 @@ type Source18Embedded216Mirror struct {
 	F1 []Source18Struct217Mirror `json:"F1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source18Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -109,7 +110,7 @@ type Source18Struct215Mirror struct {
 	F2          map[string]map[string][]any `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source18Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -123,7 +124,7 @@ type Source18Struct217Mirror struct {
 	F2 map[string]Source18TreeMirror `json:"f1"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source18Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -131,3 +132,44 @@ func (m *Source18Struct217Mirror) CopyTo(v *Struct217) error { return exact.From
 
 // Source18TreeMirror is the form in which exacttest.Tree is sent.
 type Source18TreeMirror map[string]Source18TreeMirror
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named218) {
+	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named219) {
+	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct215) {
+	_ = (*struct {
+		F0          []byte
+		embedded216 "json:\"-\" xml:\"-\""
+		F2          map[string]Named219
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct217) {
+	_ = (*struct {
+		F0 Addr
+		F1 *Struct217
+		F2 Tree
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tree) {
+	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *embedded216) {
+	_ = (*struct {
+		F0 bool
+		F1 Named218
+	})(runGoGenerate) // run "go generate"
+}

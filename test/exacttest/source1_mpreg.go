@@ -58,6 +58,7 @@ func (r Source1Registrar) Register(server *mpreg.Server, impl Source1, locs ...s
 
 // Source1Client implements [Source1] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source1Client []mpreg.CallOption
 
 var _ Source1 = Source1Client{}
@@ -92,4 +93,9 @@ type Source1MakeOutput struct {
 	Result *struct {
 		Value []string "json:\"value\""
 	} `json:"result"`
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Secret) {
+	_ = (*string)(runGoGenerate) // run "go generate"
 }

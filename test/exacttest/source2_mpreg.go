@@ -56,6 +56,7 @@ func (r Source2Registrar) Register(server *mpreg.Server, impl Source2, locs ...s
 
 // Source2Client implements [Source2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source2Client []mpreg.CallOption
 
 var _ Source2 = Source2Client{}

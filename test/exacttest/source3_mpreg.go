@@ -56,6 +56,7 @@ func (r Source3Registrar) Register(server *mpreg.Server, impl Source3, locs ...s
 
 // Source3Client implements [Source3] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source3Client []mpreg.CallOption
 
 var _ Source3 = Source3Client{}
@@ -94,8 +95,13 @@ type Source3HeadTimeMirror struct {
 	First Time     `json:"first"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source3HeadTimeMirror) CopyFrom(v *Head[Time]) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source3HeadTimeMirror) CopyTo(v *Head[Time]) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Head[Time]) {
+	_ = (*struct{ First Time })(runGoGenerate) // run "go generate"
+}

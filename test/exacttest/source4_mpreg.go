@@ -56,6 +56,7 @@ func (r Source4Registrar) Register(server *mpreg.Server, impl Source4, locs ...s
 
 // Source4Client implements [Source4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source4Client []mpreg.CallOption
 
 var _ Source4 = Source4Client{}

@@ -56,6 +56,7 @@ func (r Source5Registrar) Register(server *mpreg.Server, impl Source5, locs ...s
 
 // Source5Client implements [Source5] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source5Client []mpreg.CallOption
 
 var _ Source5 = Source5Client{}

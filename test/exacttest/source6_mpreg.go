@@ -56,6 +56,7 @@ func (r Source6Registrar) Register(server *mpreg.Server, impl Source6, locs ...s
 
 // Source6Client implements [Source6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source6Client []mpreg.CallOption
 
 var _ Source6 = Source6Client{}
@@ -96,7 +97,7 @@ type Source6Struct17Mirror struct {
 	F2 bool                    `json:"F2"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source6Struct17Mirror) CopyFrom(v *Struct17) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -110,7 +111,7 @@ type Source6Struct19Mirror struct {
 	F3 Source6Struct20Mirror `json:"F3,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source6Struct19Mirror) CopyFrom(v *Struct19) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -122,8 +123,37 @@ type Source6Struct20Mirror struct {
 	F0 Duration `json:"F0"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *Source6Struct20Mirror) CopyFrom(v *Struct20) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *Source6Struct20Mirror) CopyTo(v *Struct20) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Named18) {
+	_ = (*[][]byte)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct17) {
+	_ = (*struct {
+		F0 [][]Named18
+		F1 []Struct19
+		F2 bool
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct19) {
+	_ = (*struct {
+		F0    []byte
+		lock1 Mutex
+		F2    map[ID]any
+		F3    Struct20
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Struct20) {
+	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
+}

@@ -56,6 +56,7 @@ func (r Source7Registrar) Register(server *mpreg.Server, impl Source7, locs ...s
 
 // Source7Client implements [Source7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source7Client []mpreg.CallOption
 
 var _ Source7 = Source7Client{}

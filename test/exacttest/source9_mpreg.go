@@ -56,6 +56,7 @@ func (r Source9Registrar) Register(server *mpreg.Server, impl Source9, locs ...s
 
 // Source9Client implements [Source9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type Source9Client []mpreg.CallOption
 
 var _ Source9 = Source9Client{}
@@ -86,4 +87,9 @@ type Source9ListOutput struct {
 // Source9MakeOutput is the result of [Source9Make].
 type Source9MakeOutput struct {
 	Result [2][]*int `json:"result"`
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Level) {
+	_ = (*int)(runGoGenerate) // run "go generate"
 }

@@ -152,6 +152,7 @@ func (r GuideRegistrar) Register(server *mpreg.Server, impl Guide, locs ...strin
 
 // GuideClient implements [Guide] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
 type GuideClient []mpreg.CallOption
 
 var _ Guide = GuideClient{}
@@ -391,7 +392,7 @@ type GuideBookingMirror struct {
 	Order  GuideOrderMirror  `json:"Order"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideBookingMirror) CopyFrom(v *Booking) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -404,7 +405,7 @@ type GuideClassMirror struct {
 	Label  string            `json:"label,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideClassMirror) CopyFrom(v *Class) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -416,7 +417,7 @@ type GuideEntityMirror struct {
 	ID int      `json:"id"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideEntityMirror) CopyFrom(v *Entity) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -429,7 +430,7 @@ type GuideFileMirror struct {
 	Lines int      `json:"Lines"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideFileMirror) CopyFrom(v *File) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -441,7 +442,7 @@ type GuideFolderMirror struct {
 	Items []GuideFileMirror `json:"items,omitzero"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideFolderMirror) CopyFrom(v *Folder) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -453,7 +454,7 @@ type GuideImageMirror struct {
 	Pixels []byte   `json:"Pixels"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideImageMirror) CopyFrom(v *Image) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -466,7 +467,7 @@ type GuideOptionsMirror struct {
 	Image *GuideImageMirror `json:"image,omitempty"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideOptionsMirror) CopyFrom(v *Options) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -479,7 +480,7 @@ type GuideOrderMirror struct {
 	Seats int      `json:"Seats"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideOrderMirror) CopyFrom(v *Order) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
@@ -492,8 +493,76 @@ type GuideShowMirror struct {
 	Cents  int               `json:"Cents"`
 }
 
-// CopyFrom sets m to the mirror of v, for example for an argument in a call graph.
+// CopyFrom sets m to the mirror of v.
 func (m *GuideShowMirror) CopyFrom(v *Show) error { return exact.ToMirror(m, v) }
 
 // CopyTo sets v to the value that m mirrors.
 func (m *GuideShowMirror) CopyTo(v *Show) error { return exact.FromMirror(v, m) }
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Booking) {
+	_ = (*struct {
+		Entity "json:\"-\" xml:\"-\""
+		Order  "json:\"-\" xml:\"-\""
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Class) {
+	_ = (*struct {
+		Entity "json:\"-\" xml:\"-\""
+		Label  string
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Entity) {
+	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *File) {
+	_ = (*struct {
+		Path  string
+		Lines int
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Folder) {
+	_ = (*struct{ Items []File })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Image) {
+	_ = (*struct{ Pixels []byte })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Options) {
+	_ = (*struct {
+		Lang  string
+		Image *Image
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Order) {
+	_ = (*struct {
+		Show  ShowID
+		Seats int
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Show) {
+	_ = (*struct {
+		Entity "json:\"-\" xml:\"-\""
+		Cents  int
+	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *ShowID) {
+	_ = (*int)(runGoGenerate) // run "go generate"
+}
