@@ -75,8 +75,8 @@ func withCallName(e *rpcerr.Error) string {
 func deepCall(err error) *rpcerr.Error {
 	var first *rpcerr.Error
 	depth := 0
-	var visit func(error)
-	visit = func(err error) {
+	var visit func(error) bool
+	visit = func(err error) (skip bool) {
 		switch masked, ok := err.(*maskedError); { //nolint:errorlint // only this node of the tree
 		case ok && masked.deep:
 			depth = rpcerr.MaxCauses
@@ -88,10 +88,26 @@ func deepCall(err error) *rpcerr.Error {
 				depth++
 			}
 		}
+		return false
 	}
 	walk(err, visit)
 	if first == nil || max(depth, first.CauseCount()) < rpcerr.MaxCauses {
 		return nil
 	}
 	return first
+}
+
+// Output returns the first [DetailOutput] in err's tree that belongs to a call of function, or nil. An interceptor's error
+// has its own details, but may wrap the error with the output.
+//
+// On the provider, function is empty, as it is in the method's error. The search then skips the errors of nested calls.
+func Output(err error, function string) (sealed any) {
+	walk(err, func(err error) (skip bool) {
+		e, _ := rpcerr.Find(err)
+		if e != nil && e.Function == function {
+			sealed = cmp.Or(sealed, e.Details[DetailOutput])
+		}
+		return e == nil || function == "" && rpcerr.IsPublic(err) && e.Function != ""
+	})
+	return sealed
 }

@@ -88,9 +88,9 @@ func (c carried) mayRepeat() bool {
 // candidatesIn returns a function for each error in err's tree that may have data. The function encodes the error, which
 // most trees never need.
 func candidatesIn(err error) (candidates []func() entry) {
-	walk(err, func(err error) {
+	walk(err, func(err error) (skip bool) {
 		if err == nil || len(candidates) >= maxCandidates {
-			return
+			return true
 		}
 		if r, ok := registrationOf(reflect.TypeOf(err)); ok {
 			candidates = append(candidates, func() entry { return entry{r.code, r.encode(err)} })
@@ -98,6 +98,7 @@ func candidatesIn(err error) (candidates []func() entry) {
 		for _, e := range unrestoredIn(err) {
 			candidates = append(candidates, func() entry { return e })
 		}
+		return false
 	})
 	return candidates
 }
