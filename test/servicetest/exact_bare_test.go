@@ -8,12 +8,15 @@ import (
 	"io"
 	"iter"
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/mpregtest"
 )
 
 type (
@@ -123,7 +126,8 @@ func failuresOf(ctx context.Context, t *testing.T, opts ...mpreg.CallOption) map
 	}
 	wantEqual(t, "the outputs", []any{total, member.ID, string(text), ids}, []any{3, 7, "aa", []int{1, 2, 0}})
 	return map[string]error{
-		"alone": alone, "with a result": withResult, "with a change": withChange, "with an input": withInput, "nested": nested, "stream": midway,
+		"alone": alone, "with a result": withResult, "with a change": withChange,
+		"with an input": withInput, "nested": nested, "stream": midway,
 	}
 }
 
@@ -141,14 +145,14 @@ func TestBareErrors(t *testing.T) {
 					if !isRight(got, usual[form]) || mpreg.HTTPStatus(got) != mpreg.HTTPStatus(usual[form]) {
 						t.Errorf("%s: got %#v for %#v", form, got, returned)
 					}
-					e, ok := usual[form].(*mpreg.Error) //nolint:errorlint // as existing code does
+					e, ok := usual[form].(*mpreg.Error)
 					if !ok || e.Function == "" || form != "nested" && e.Details["mpreg_pointer"] != nil {
 						t.Errorf("%s without the option: got %#v, want the usual *mpreg.Error", form, usual[form])
 					}
 				}
 			}
 		}
-		each(sentinels, func(got, _ error) bool { return got == returned }) //nolint:errorlint // as existing code does
+		each(sentinels, func(got, _ error) bool { return got == returned })
 		each(typed, func(got, _ error) bool { return reflect.DeepEqual(got, returned) })
 		each(notBare, func(got, usual error) bool {
 			return reflect.TypeOf(got) == reflect.TypeOf(usual) && got.Error() == usual.Error()
@@ -193,7 +197,7 @@ func TestBareErrorsAndInterceptors(t *testing.T) {
 		for _, opt := range []mpreg.ServerOption{mpreg.WithInterceptors(c.Interceptor), mpreg.Intercept(c.Interceptor)} {
 			inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 				_, _, err := LibraryClient{exact.BareErrors()}.Members(ctx, 1)
-				wantEqual(t, name, []bool{err == errFull, errors.Is(err, errFull)}, []bool{c.bare, true}) //nolint:errorlint // as existing code does
+				wantEqual(t, name, []bool{err == errFull, errors.Is(err, errFull)}, []bool{c.bare, true})
 			}, onEachNode(opt))
 		}
 	}
@@ -204,6 +208,14 @@ func TestBareErrorsKeepReportOfLostOutput(t *testing.T) {
 		wantText(t, LibraryClient{exact.BareErrors()}.Join(ctx, &Member{Name: "failed cycle"}), "are lost")
 	})
 }
+
+// A lateTimer is a context whose timer has yet to fire.
+type lateTimer struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateTimer) Deadline() (time.Time, bool) { return c.deadline, true }
 
 func TestBareErrorOfContext(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
@@ -216,6 +228,16 @@ func TestBareErrorOfContext(t *testing.T) {
 		time.AfterFunc(time.Second, cancel)
 		wantEqual(t, "a cancellation", client.Join(canceled, waits()), context.Canceled)
 		wantEqual(t, "an earlier cancellation", lastError(client.Watch(canceled, Member{})), context.Canceled)
+
+		late := lateTimer{ctx, time.Now().Add(time.Second)}
+		expires := mpreg.Intercept(func(mpreg.Invoker) mpreg.Invoker {
+			return func(context.Context, *mpreg.Invocation) (mpreg.Value, error) {
+				return mpreg.Value{}, mpreg.Errorf(mpreg.DeadlineExceeded, "call timed out")
+			}
+		})
+		testkit.WantError(t, "before the deadline", append(client, expires).Join(late, waits()), mpreg.DeadlineExceeded, nil)
+		late.deadline = time.Now()
+		wantEqual(t, "at the deadline", append(client, expires).Join(late, waits()), context.DeadlineExceeded)
 
 		err := append(client, mpreg.Timeout(time.Second)).Join(ctx, waits())
 		testkit.WantError(t, "the client's own timeout", err, mpreg.DeadlineExceeded, nil)
@@ -236,5 +258,28 @@ func TestBareErrorsWithStreams(t *testing.T) {
 		_, err := client.Count(ctx, membersOf(errFull, Member{}))
 		testkit.WantError(t, "a failed input stream", err, mpreg.Canceled, nil)
 		wantEqual(t, "its cause", errors.Is(err, errFull), true)
+	})
+}
+
+func TestBareErrorOfRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var attempts atomic.Int32
+		first := make(chan int, 1)
+		c := mpregtest.NewCluster(t, 3, mpregtest.Setup(func(node int, s *mpreg.Server) error {
+			if node == 0 {
+				return nil
+			}
+			return exact.Register(LibraryMembers, s, func(ctx context.Context, _ int) ([]*Member, int, error) {
+				attempt := int(attempts.Add(1))
+				if attempt == 1 {
+					first <- node
+					<-ctx.Done()
+				}
+				return nil, attempt, &fineError{attempt}
+			}, nil, mpreg.Idempotent())
+		}))
+		go func() { c.Node(<-first).Kill() }()
+		_, attempt, err := LibraryClient{exact.Via(c.Node(0).Client()), exact.BareErrors()}.Members(t.Context(), 1)
+		wantEqual(t, "the second attempt", []any{attempt, err}, []any{2, &fineError{2}})
 	})
 }

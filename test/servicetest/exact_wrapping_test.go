@@ -54,7 +54,7 @@ func TestOutputSurvivesWrapping(t *testing.T) {
 		for side, opts := range map[string][]mpreg.ServerOption{
 			"provider": {mpreg.WithInterceptors(once)},
 			"caller":   {mpreg.Intercept(once)},
-			"several":  {mpreg.WithInterceptors(once, other, once), mpreg.Intercept(once, other, once)},
+			"several":  {mpreg.WithInterceptors(once, other, mapErrors(wrap)), mpreg.Intercept(once, other, mapErrors(wrap))},
 		} {
 			t.Run(name+"/"+side, func(t *testing.T) { inBothLayouts(t, nil, wantOutputs, onEachNode(opts...)) })
 		}
