@@ -5,5 +5,6 @@ package hook
 // differ cannot matter to it. CBOR is faster, and also carries NaN.
 var PreferCBOR any
 
-// OutputHeader is the header with which a generated client asks for the output of a failed call; see package exact.
+// OutputHeader has the key with which a generated client asks for the output of a failed call; see package exact. Nested calls
+// do not inherit it.
 const OutputHeader = "mpreg.call.output"

@@ -15,7 +15,7 @@ func TestGo(t *testing.T) {
 	for _, pattern := range []string{
 		"example_*_test.go", root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go",
 		"../integrations/oteltest/example_test.go",
-		"../servicetest/example_test.go", "../servicetest/billing.go", "../servicetest/library.go", "../servicetest/library_test.go",
+		"../servicetest/example_test.go", "../servicetest/billing.go", "../servicetest/library.go", "../servicetest/parcels_local.go",
 	} {
 		found, err := filepath.Glob(pattern)
 		if err != nil || len(found) == 0 {

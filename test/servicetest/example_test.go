@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// This file has the code of docs/guides/services.md.
+// This file has the code of docs/guides/services.md, and that of docs/guides/call-graphs.md for exact interfaces.
 
 func withClient(server *mpreg.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -112,4 +114,43 @@ func TestGuideOptionsAndMiddleware(t *testing.T) {
 	if w.Code != http.StatusOK {
 		t.Errorf("got status %d: %s", w.Code, w.Body)
 	}
+}
+
+func sumOfQuotes(ctx context.Context, client *mpreg.Client) (int, error) {
+	r := mpreg.NewRequest()
+	parcels := ParcelsList.Add(r)               // List(ctx) ([]Parcel, error)
+	quotes := RatesQuote.Add(r, parcels.Each()) // Quote(ctx, Parcel) (*Quote, error)
+	sum := RatesSum.Add(r, quotes)              // Sum(ctx, []*Quote) (int, error)
+	resp, err := client.Do(ctx, r)
+	if err != nil {
+		return 0, err
+	}
+	return mpreg.Get[int](resp, sum)
+}
+
+func joinedMember(ctx context.Context, client *mpreg.Client) (*Member, error) {
+	r := mpreg.NewRequest()
+	joined := LibraryJoin.Add(r, &Member{Name: "ada"})
+	LibraryMember.Add(r, joined.Field("arg1", "id"))
+	resp, err := client.Do(ctx, r.Return(joined))
+	if err != nil {
+		return nil, err
+	}
+	out, err := mpreg.Get[struct{ Arg1 *Member }](resp, joined)
+	return out.Arg1, err
+}
+
+func TestExamplesOfExactInterfaces(t *testing.T) {
+	cluster := mpregtest.NewCluster(t, 1, mpregtest.Setup(registerDepot))
+	server := cluster.Node(0).Server()
+	testkit.Must(t, RegisterLibrary(server, library{}))
+	sum, err := sumOfQuotes(t.Context(), server.Client())
+	wantEqual(t, "the sum", []any{sum, err}, []any{3322, nil})
+	member, err := joinedMember(t.Context(), server.Client())
+	testkit.Must(t, err)
+	wantEqual(t, "the member", []any{member.ID, member.Name}, []any{7, "ada"})
+
+	parcels := ParcelsClient{exact.Via(server.Client()), exact.BareErrors()}
+	_, err = parcels.Get(context.Background(), -1)
+	wantEqual(t, "the error is bare", err == errLost, true)
 }
