@@ -52,6 +52,27 @@ func (c *Checker) ToMirrors(cmd *Command, hasPuts bool) (err error) {
 	return err
 }
 
+// MirrorArguments returns the arguments of an untyped call, with mirrors for those that have the types of the function's method.
+// Their public JSON could lack fields. It leaves all else to the provider, as with any untyped call.
+func MirrorArguments(function string, args []any) []any {
+	method := mirror.MethodOf(function, nil)
+	for i := 0; method != nil && i < min(len(args), method.Type.NumIn()-1); i++ {
+		t, form := reflect.TypeOf(args[i]), method.Function.In(i+1)
+		if t == nil || t == form {
+			continue
+		}
+		if form = counterpart(t, method.Type.In(i+1), form); form == nil {
+			continue
+		}
+		m := reflect.New(form).Elem()
+		if p := planFor(t, form); p != nil && p.ToTemplate(m, reflect.ValueOf(args[i])) == nil {
+			args = slices.Clone(args)
+			args[i] = m.Interface()
+		}
+	}
+	return args
+}
+
 // PutPlace returns the place in the mirrors for that of a Put, after [Checker.ToMirrors].
 func (cmd *Command) PutPlace(place string) string {
 	path := []string{"args", strconv.Itoa(len(cmd.Args) - 1), place}

@@ -112,7 +112,16 @@ var otherFormCases = map[string]graphCase{
 	"each result of a fan-out": gives([]int{2, 4}, func(r *request) *command {
 		return r.Add("double", untypedOffers(r).Field("result").Each().Field("cents"))
 	}),
-	"declared, Get":  gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add(string(ParcelsGet), 1).AtEach("shard=*") }),
+	"declared, Get":         gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add(string(ParcelsGet), 1).AtEach("shard=*") }),
+	"declared, an argument": calls(Quote{Cents: 1111}, "", string(RatesQuote), new(parcel(1))),
+	"declared, a literal":   gives(Quote{Cents: 1111}, func(r *request) *command { return r.Add(string(RatesQuote), parcel(1)) }),
+	"fallback without result": fails[int](`whose fallback has no such key`, func(r *request) *command {
+		return r.Add("cents", untypedOffers(r).Optional(0, cents{5}).Field("result"))
+	}),
+	"fallback with a result": gives(51, func(r *request) *command {
+		offers := r.Add("undeclared.Offer", 0).AtEach("shard=0", "shard=9").Optional(0, reply{cents{5}})
+		return r.Add("cents", offers.Field("result"))
+	}),
 	"declared, Call": calls(parcel(1), "", string(ParcelsGet), 1),
 	"declared, intercepted": func(t *testing.T, c *mpreg.Client) {
 		calls(parcel(1), "", string(ParcelsGet), 1)(t, c.With(mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker { return next })))

@@ -1,0 +1,43 @@
+package servicetest
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+)
+
+//go:generate go tool mpreggen -exact -prefix forms Forms
+//mpreggen:readonly Forms.Echo
+//mpreggen:accept Forms.Split
+
+// Forms passes values whose mirrors differ from their public JSON in ways other than those of a [Parcel].
+type Forms interface {
+	Echo(ctx context.Context, form Form) (Form, error)
+	Split(ctx context.Context, form *Form) (Weight, Stage, error)
+}
+
+// A Form has a field of each such kind.
+type Form struct {
+	Weight Weight          `json:"weight"`
+	Limits *map[string]int `json:"limits"`
+	Serial int64           `json:"serial,string"`
+	Link   url.URL         `json:"link"`
+	Number json.Number     `json:"number,omitempty"`
+	Hints  map[string]any  `json:"hints"`
+	Stages map[Stage]int   `json:"stages"`
+	Local  Cached          `json:"local"`
+}
+
+// A Weight has other keys in its public JSON.
+type Weight struct{ Grams int }
+
+// MarshalJSON writes kilograms.
+func (w Weight) MarshalJSON() ([]byte, error) {
+	return json.Marshal(map[string]int{"kg": w.Grams / 1000})
+}
+
+// A Cached has a field that exact calls leave behind.
+type Cached struct {
+	Key   string `json:"key"`
+	Cache string `json:"cache" mpreg:"-"`
+}

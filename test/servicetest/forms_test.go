@@ -1,0 +1,96 @@
+package servicetest
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/mpregtest"
+)
+
+type forms struct{}
+
+func (forms) Echo(_ context.Context, form Form) (Form, error) { return form, nil }
+
+func (forms) Split(_ context.Context, form *Form) (Weight, Stage, error) {
+	form.Serial++
+	return form.Weight, Shipped, nil
+}
+
+const (
+	plainKey    mpreg.Def[func(context.Context, Cached) (string, error)]     = "key"
+	plainSerial mpreg.Def[func(context.Context, int64) (int64, error)]       = "serial"
+	plainStages mpreg.Def[func(context.Context, map[Stage]int) (int, error)] = "stages"
+	plainWeight mpreg.Def[func(context.Context) (Weight, error)]             = "weight"
+)
+
+func registerForms(i int, s *mpreg.Server) error {
+	return errors.Join(
+		RegisterForms(s, forms{}), registerDepot(i, s),
+		plainKey.Register(s, func(_ context.Context, c Cached) (string, error) { return c.Key, nil }, nil),
+		plainSerial.Register(s, func(_ context.Context, n int64) (int64, error) { return n, nil }, nil),
+	)
+}
+
+func someForm() Form {
+	return Form{Weight: Weight{1500}, Limits: &map[string]int{"a": 4}, Serial: 7, Hints: object{"n": int64(3)}, Local: Cached{Key: "k"}}
+}
+
+func echoed(r *request, path ...any) *mpreg.Ref { return FormsEcho.Add(r, someForm()).Field(path...) }
+
+type splitOutput struct {
+	Result Weight
+	Stage  Stage `json:"result2"`
+	Arg1   *Form
+}
+
+var formCases = map[string]graphCase{
+	"entry behind a pointer": gives(8, func(r *request) *command { return plainDouble.Add(r, echoed(r, "limits", "a")) }),
+	"part of an any":         gives(6, func(r *request) *command { return plainDouble.Add(r, echoed(r, "hints", "n")) }),
+	"local field to plain":   gives("k", func(r *request) *command { return plainKey.Add(r, echoed(r, "local")) }),
+	"second result":          gives(Delivered, func(r *request) *command { return RatesNext.Add(r, FormsSplit.Add(r, someForm()).Field("result2")) }),
+	"whole output": gives(splitOutput{Weight{2}, Shipped, &Form{Weight: Weight{2}, Serial: 1}}, func(r *request) *command {
+		return FormsSplit.Add(r, Form{Weight: Weight{2}})
+	}),
+	"Put behind a pointer": gives(Form{Limits: &map[string]int{"a": 2}}, func(r *request) *command {
+		return FormsEcho.Add(r, Form{Limits: &map[string]int{}}).Put("/args/0/limits/a", plainDouble.Add(r, 1))
+	}),
+	"map behind a pointer": gives(Form{Limits: &map[string]int{"a": 2}}, func(r *request) *command {
+		return FormsEcho.Add(r, object{"limits": object{"a": plainDouble.Add(r, 1)}})
+	}),
+	"quoted field": func(t *testing.T, c *mpreg.Client) {
+		build := func(r *request) *command { return plainSerial.Add(r, echoed(r, "serial")) }
+		gives(int64(7), build)(t, c.With(mpreg.UseCodec(codec.CBOR{})))
+		fails[int64](`quotes the field ["serial"] in JSON`, build)(t, c.With(mpreg.UseCodec(codec.JSON{})))
+	},
+
+	"refused: part of a URL": fails[any](`does not send ["link" "Host"]`, func(r *request) *command { return r.Add("echo", echoed(r, "link", "Host")) }),
+	"refused: local field":   fails[any](`does not send ["local" "cache"]`, func(r *request) *command { return r.Add("echo", echoed(r, "local", "cache")) }),
+	"refused: number":        fails[any]("json.Number differently", func(r *request) *command { return r.Add("echo", echoed(r, "number")) }),
+	"refused: keys":          fails[int]("differently", func(r *request) *command { return plainStages.Add(r, echoed(r, "stages")) }),
+	"refused: own JSON": fails[Form]("servicetest.Weight differently", func(r *request) *command {
+		return FormsEcho.Add(r, Form{}).Put("weight", plainWeight.Add(r))
+	}),
+	"refused: mirror for an any": fails[Form]("servicetest.Weight differently", func(r *request) *command {
+		return FormsEcho.Add(r, Form{Hints: object{"w": echoed(r, "weight")}})
+	}),
+	"refused: int in an any": fails[Form]("an any holds the type int", func(r *request) *command { return FormsEcho.Add(r, Form{Hints: object{"n": 3}}) }),
+
+	"public JSON of a struct":  calls(Form{}, `"kg"`, string(FormsEcho), object{"weight": Weight{1500}}),
+	"public JSON of a pointer": calls(Form{}, `"a"`, string(FormsEcho), object{"limits": object{"a": 4}}),
+	"unknown key of a struct":  calls(Form{Weight: Weight{1}}, "", string(FormsEcho), object{"weight": object{"Grams": 1, "kg": 0}, "local": object{"new": 1}}),
+}
+
+func TestGraphsOfOtherForms(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(registerForms))
+		for name, test := range formCases {
+			t.Log(name)
+			test(t, c.Client())
+			test(t, c.Client().With(mpreg.UseCodec(codec.CBOR{})))
+		}
+	})
+}
