@@ -143,13 +143,14 @@ func TestDeclaredConstants(t *testing.T) {
 		{enum("A T = iota; B; LetterCount; MaxLetter = B; DefaultLetter = A"), "A B"},
 		{enum("A T = 1 << iota; B; AllLetters = A | B"), "A B"},
 		{enum("OpMin T = iota; OpMax; OpSum; Maximal; Old = OpSum"), "Maximal Old OpMax OpMin OpSum"},
-		{taking("t", "type t int; const A t = 1"), "A"},
+		{taking("t", "type t int; const A, B t = 1, 2"), "A B"},
+		{enum("ChunkSize T = 64"), ""},
 		{taking("T", "type T string; const A T = `a`"), ""},
-		{taking("T[int]", "type T[E any] int; const A T[int] = 1"), ""},
-		{taking("Seq[map[T]U]", "type (T int; U int); const (A T = 1; B U = 1)"), "A B"},
+		{taking("T[int]", "type T[E any] int; const A, B T[int] = 1, 2"), ""},
+		{taking("Seq[map[T]U]", "type (T int; U int); const (A, B T = 1, 2; X, Y U = 1, 2)"), "A B X Y"},
 		{having("Do(C) Seq[[]*lib.Color]"), "lib.Green lib.Red"},
 		{taking("time.Month"), ""},
-		{taking("U", "type U struct{ t T }; type T int; const A T = 1", methodPair("JSON", "U")), ""},
+		{taking("U", "type U struct{ t T }; type T int; const A, B T = 1, 2", methodPair("JSON", "U")), ""},
 	} {
 		got := generateInMemory(t, true, r.declarations)
 		var names []string

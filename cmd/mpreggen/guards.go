@@ -28,7 +28,9 @@ func (s *service) addGuard(t *types.Named) {
 		return
 	}
 	g := &guard{Type: s.Imports.spell(t), Fields: make(map[string]string)}
-	if s.Guards = append(s.Guards, g); dst.canSpell(structure) {
+	// The length of an array that stays behind, such as padding, may depend on the architecture.
+	isFixed := !isStruct || !slices.ContainsFunc(fieldsOf(fields), func(f field) bool { return f.isLocal() && hasUnnamedArray(f.Type()) })
+	if s.Guards = append(s.Guards, g); isFixed && dst.canSpell(structure) {
 		g.Structure = s.Imports.spell(structure)
 		return
 	}
@@ -37,9 +39,14 @@ func (s *service) addGuard(t *types.Named) {
 			g.Fields[f.Name()] = s.Imports.spell(f.Type())
 		}
 	}
-	if dst.canSpell(partsOf(fields)...) {
+	if isFixed && dst.canSpell(partsOf(fields)...) {
 		g.Layout, g.Unsafe = s.Imports.spell(structure), s.Imports.add("unsafe", "unsafe")
 	}
+}
+
+func hasUnnamedArray(t types.Type) bool {
+	_, isArray := t.(*types.Array)
+	return isArray || slices.ContainsFunc(partsOf(t), hasUnnamedArray)
 }
 
 // isPortable reports whether a declaration is the same wherever the generated file is built. One of the standard library depends

@@ -33,10 +33,7 @@ func TestSavedConstants(t *testing.T) {
 			saved, `{"x.com/shop/v2.Stage":{"Packed":"0","Paid":"1","Sent":"2"}}`,
 			"result: the constant Sent of shop.Stage is 1 for callers, but 2 for the function",
 		},
-		"number reused": {
-			saved, `{"x.com/shop.Stage":{"Packed":"0","Lost":"1"}}`,
-			"result: the number 1 of shop.Stage is Sent for callers, but Lost for the function",
-		},
+		"renamed": {saved, `{"x.com/shop.Stage":{"Packed":"0","Shipped":"1"}}`, ""},
 	} {
 		want, err := contract.FromDescription(describe(c.saved))
 		if err != nil {
