@@ -18,7 +18,6 @@ type exchange struct {
 	command    [1]wire.Command
 	graph      *graphBuffer // from graphBuffers; nil for a single command
 	relayed    []byte       // see [wire.Response.Memory]
-	fromExact  bool         // see [wire.Response.FromExact]
 	clientconn.RoundTrip
 }
 

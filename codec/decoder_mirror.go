@@ -27,15 +27,14 @@ func (d *decoder) checkForm(names *fieldMatcher, it *item, matched int) error {
 	if d.mode == modeLenient || mirror == nil && d.mode&modeFromExact == 0 {
 		return nil
 	}
-	for entries := d.enter(it); entries.more; d.advance(&entries, d.skip(entries.next)) {
-		key, end := d.keyBytes(entries.next)
-		d.advance(&entries, end)
+	for key, i := range d.members(it) {
 		if _, known := t.field(key); known {
 			continue
 		}
-		isObject := d.item(entries.next).kind == itemMap
+		value := d.item(i)
+		isObject := value.kind == itemMap
 		switch embedded := d.embeddedFor(t, key); {
-		case matched == 0 && isObject && string(key) == "result":
+		case matched == 0 && isObject && string(key) == "result" && d.hasField(t, &value):
 			return &mismatchError{reason: `is the output of an exact function; select its field "result", ` +
 				`or in Go use its definition after "go generate"`}
 		case embedded == "":
@@ -46,10 +45,20 @@ func (d *decoder) checkForm(names *fieldMatcher, it *item, matched int) error {
 			return &mismatchError{reason: fmt.Sprintf("has the key %q, which an exact function takes within the object %q", key, embedded)}
 		}
 	}
-	if matched == 0 && mirror != nil && mirror.Unrelated {
+	if matched == 0 && mirror != nil && mirror.Unrelated && modeResult.requiresMatch(t) { // a newer program may omit optional fields
 		return d.unknownFieldsError(t, it)
 	}
 	return nil
+}
+
+// hasField reports whether the object it has a field of t, in either form.
+func (d *decoder) hasField(t *target, it *item) bool {
+	for key := range d.members(it) {
+		if _, known := t.field(key); known || d.embeddedFor(t, key) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // embeddedFor returns the key of the embedded struct of t for which an unknown key may stand in the other form, or "".

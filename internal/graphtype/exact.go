@@ -2,6 +2,7 @@ package graphtype
 
 import (
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -30,7 +31,7 @@ func (cmd *Command) planOf(key string) *mirror.Plan {
 		return planFor(own.Out(0), output)
 	}
 	for f := range output.Fields() {
-		if strings.ToLower(f.Name) != key || f.Name == "Changed" {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != key || f.Name == "Changed" {
 			continue
 		}
 		if number, err := strconv.Atoi(strings.TrimPrefix(f.Name, "Arg")); err == nil {
@@ -50,7 +51,8 @@ func planFor(original, form reflect.Type) *mirror.Plan {
 // A place is a part of the arguments of an exact command.
 type place struct {
 	*mirror.Plan
-	path []string // in the mirrors, beginning with "args" or "kwargs"
+	path    []string // in the mirrors, beginning with "args" or "kwargs"
+	isField bool     // its keyword names a field of the last parameter
 }
 
 // placesAt returns the places for which a path into the arguments may stand. A keyword has several; see [Checker.checkKeyword].
@@ -58,7 +60,7 @@ func (cmd *Command) placesAt(path []string) (places []place) {
 	add := func(i int, prefix, rest []string) {
 		if param := planFor(cmd.Method.Type.In(i+1), cmd.Signature.In(i+1)); param != nil {
 			if part, inMirror := param.At(rest); part != nil {
-				places = append(places, place{part, append(prefix[:len(prefix):len(prefix)], inMirror...)})
+				places = append(places, place{part, slices.Concat(prefix, inMirror), len(prefix) == 1})
 			}
 		}
 	}
@@ -66,11 +68,11 @@ func (cmd *Command) placesAt(path []string) (places []place) {
 	if i, err := strconv.Atoi(path[1]); path[0] == "args" && err == nil && 0 <= i && i < params {
 		add(i, path[:2], path[2:])
 	}
+	if t := carried(cmd.Signature.In(params)); path[0] == "kwargs" && !isOpaque(t) && t.Kind() == reflect.Struct && hasKey(t, path[1]) {
+		add(params-1, path[:1], path[1:])
+	}
 	for i := len(cmd.Args); path[0] == "kwargs" && i < params; i++ {
 		add(i, path[:2], path[2:])
-		if t := carried(cmd.param(i)); i == params-1 && !isOpaque(t) && t.Kind() == reflect.Struct {
-			add(i, path[:1], path[1:])
-		}
 	}
 	return places
 }

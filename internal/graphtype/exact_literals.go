@@ -27,23 +27,14 @@ func (c *Checker) ToMirrors(cmd *Command, hasPuts bool) (err error) {
 			}
 		}
 	}
-	given := cmd.Kwargs
-	cmd.Kwargs = maps.Clone(given)
-	for keyword, arg := range given {
-		var err error
-		for _, p := range cmd.placesAt([]string{"kwargs", keyword}) {
-			var m any
-			if m, err = c.toMirror(plan.FormatPointer("kwargs", keyword), arg, p.Plan); err == nil {
-				move(cmd.Kwargs, keyword, p.path[1:], m)
-				break
-			}
-		}
-		if err != nil {
+	cmd.Kwargs = maps.Clone(cmd.Kwargs)
+	for keyword, arg := range cmd.Kwargs {
+		if cmd.Kwargs[keyword], err = c.keywordToMirror(cmd, keyword, arg); err != nil {
 			return err
 		}
 	}
 	result := cmd.planOf(resultKey)
-	if result == nil || cmd.Fallback == nil || cmd.hasOutput() && c.isOutput(reflect.ValueOf(cmd.Fallback), cmd.result()) {
+	if result == nil || cmd.Fallback == nil || cmd.hasOutput() && c.standsFor(reflect.ValueOf(cmd.Fallback), cmd.result()) {
 		return nil
 	}
 	if cmd.Fallback, err = c.toMirror("/fallback", cmd.Fallback, result); cmd.hasOutput() {
@@ -52,10 +43,9 @@ func (c *Checker) ToMirrors(cmd *Command, hasPuts bool) (err error) {
 	return err
 }
 
-// MirrorArguments returns the arguments of an untyped call, with mirrors for those that have the types of the function's method.
+// MirrorArguments returns the arguments of an untyped call, with mirrors for those that have the types of method, which may be nil.
 // Their public JSON could lack fields. It leaves all else to the provider, as with any untyped call.
-func MirrorArguments(function string, args []any) []any {
-	method := mirror.MethodOf(function, nil)
+func MirrorArguments(method *mirror.Method, args []any) []any {
 	for i := 0; method != nil && i < min(len(args), method.Type.NumIn()-1); i++ {
 		t, form := reflect.TypeOf(args[i]), method.Function.In(i+1)
 		if t == nil || t == form {
@@ -71,6 +61,22 @@ func MirrorArguments(function string, args []any) []any {
 		}
 	}
 	return args
+}
+
+// keywordToMirror is toMirror for a keyword argument. If it may name several parameters, only its type can tell which.
+func (c *Checker) keywordToMirror(cmd *Command, keyword string, arg any) (any, error) {
+	places := cmd.placesAt([]string{"kwargs", keyword})
+	t := reflect.TypeOf(arg)
+	mayFit := t == nil || c.isUntyped(t) || slices.ContainsFunc(places, func(p place) bool { return fits(t, p.Mirror()) })
+	for _, p := range places {
+		isOriginal := !mayFit && counterpart(t, p.Original(), p.Mirror()) != nil
+		if isOriginal || p.isField || len(places) == 1 {
+			if m, err := c.toMirror(plan.FormatPointer("kwargs", keyword), arg, p.Plan); err == nil || isOriginal {
+				return m, err
+			}
+		}
+	}
+	return arg, nil
 }
 
 // PutPlace returns the place in the mirrors for that of a Put, after [Checker.ToMirrors].
@@ -100,12 +106,12 @@ func (c *Checker) spreads(cmd *Command, last int) bool {
 	return !fits(t, list) && !fits(t, cmd.param(last)) && !t.Implements(c.Source) && !isUntypedList
 }
 
-// isOutput reports whether v stands for a whole output.
-func (c *Checker) isOutput(v reflect.Value, output reflect.Type) bool {
+// standsFor reports whether v is a struct that the generator has added, such as an output, and not what that holds.
+func (c *Checker) standsFor(v reflect.Value, wrapper reflect.Type) bool {
 	if v.Kind() != reflect.Map || !c.isUntyped(v.Type()) {
-		return fits(v.Type(), output)
+		return fits(v.Type(), wrapper)
 	}
-	return !slices.ContainsFunc(v.MapKeys(), func(key reflect.Value) bool { return !hasKey(output, fmt.Sprint(key)) })
+	return !slices.ContainsFunc(v.MapKeys(), func(key reflect.Value) bool { return !hasKey(wrapper, fmt.Sprint(key)) })
 }
 
 func hasKey(t reflect.Type, key string) bool {
@@ -121,10 +127,10 @@ func (c *Checker) toMirror(pointer string, x any, p *mirror.Plan) (any, error) {
 	}
 	isUntyped, fitted := c.isUntyped(v.Type()), fits(v.Type(), p.Mirror())
 	form := counterpart(v.Type(), p.Original(), p.Mirror())
-	switch {
-	case form == nil && isUntyped:
+	switch sent := carried(p.Mirror()); {
+	case isUntyped && (form == nil || sent.Kind() == reflect.Struct && c.standsFor(v, sent)): // the struct around a pointer's target
 		return c.elementsToMirrors(pointer, v, p)
-	case form == nil && (fitted || isConstantOf(v, carried(p.Mirror())) || c.HasSource(v)):
+	case form == nil && (fitted || isConstantOf(v, sent) || c.HasSource(v)):
 		return x, nil
 	case form == nil:
 		return nil, mismatch(pointer, v, p.Original())
@@ -145,38 +151,47 @@ func (c *Checker) toMirror(pointer string, x any, p *mirror.Plan) (any, error) {
 // elementsToMirrors is toMirror for an untyped list or map. It leaves the keys that p lacks to [Checker.checkElements].
 func (c *Checker) elementsToMirrors(pointer string, v reflect.Value, p *mirror.Plan) (_ any, err error) {
 	var list []any
-	object, changed := make(map[string]any), false
+	object := make(map[string]any)
 	for key, element := range v.Seq2() {
 		name, m := fmt.Sprint(key), element.Interface()
 		part, path := p.At([]string{name})
 		if part == nil || v.Kind() != reflect.Map && len(path) > 1 {
 			return v.Interface(), nil
 		}
-		if m, err = c.toMirror(pointer+plan.FormatPointer(name), m, part); err != nil {
-			return nil, err
+		if part.Original() != part.Mirror() {
+			if m, err = c.toMirror(pointer+plan.FormatPointer(name), m, part); err != nil {
+				return nil, err
+			}
 		}
-		list, changed = append(list, m), changed || len(path) > 1 || part.Original() != part.Mirror()
-		move(object, name, path, m)
+		if v.Kind() != reflect.Map {
+			list = append(list, m)
+		} else if !insert(object, path, m) {
+			return nil, fmt.Errorf("%s: has both %q and one of its fields", describe(pointer), path[0])
+		}
 	}
 	switch {
-	case !changed:
-		return v.Interface(), nil
-	case v.Kind() == reflect.Map:
+	case len(object) > 0:
 		return object, nil
+	case len(list) > 0:
+		return list, nil
 	}
-	return list, nil
+	return v.Interface(), nil
 }
 
-// move replaces the entry of object that has a key by x at path. It copies the objects on the way, which may be the caller's.
-func move(object map[string]any, key string, path []string, x any) {
-	if path[0] != key {
-		delete(object, key)
+// nested is an object that insert has added for an embedded struct.
+type nested map[string]any
+
+// insert adds x at path, and reports false if another value is there.
+func insert(object map[string]any, path []string, x any) bool {
+	old, taken := object[path[0]]
+	if len(path) == 1 {
+		object[path[0]] = x
+		return !taken
 	}
-	for _, step := range path[:len(path)-1] {
-		given, _ := object[step].(map[string]any)
-		inner := make(map[string]any)
-		maps.Copy(inner, given)
-		object[step], object = inner, inner
+	if !taken {
+		old = nested{}
+		object[path[0]] = old
 	}
-	object[path[len(path)-1]] = x
+	inner, ok := old.(nested)
+	return ok && insert(inner, path[1:], x)
 }

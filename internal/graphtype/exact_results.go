@@ -1,35 +1,75 @@
 package graphtype
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/mirror"
 )
 
-// DecodeOwn decodes v, a result of the function of method, into the variable that dst points to. It reports false if method is nil,
-// or if the variable is meant for what the definition returns.
-func DecodeOwn(method *mirror.Method, v codec.Value, fansOut bool, dst any) (done bool, err error) {
-	if method == nil {
-		return false, nil
+// A Form says how a result may differ from the public JSON of the type that it is decoded into.
+type Form struct {
+	Method    *mirror.Method // nil unless the program has generated code for a function of that name
+	FansOut   bool
+	FromExact bool // the provider has said so, which older ones and streams do not
+}
+
+// Decode is like [codec.Value.DecodeResult], but also takes the types of the method.
+func (f Form) Decode(v codec.Value, dst any) (err error) {
+	if f.Method == nil && !f.FromExact {
+		return v.DecodeResult(dst)
 	}
-	cmd, out := Command{Signature: method.Function, Method: method}, reflect.ValueOf(dst).Elem()
+	if f.Method != nil {
+		out := reflect.ValueOf(dst).Elem()
+		if sent := f.Method.Function.Out(0); out.Type() == sent || sent.Kind() == reflect.Func && out.Type() == sent.In(0).In(0) {
+			return v.DecodeResult(dst) // for a generated client
+		}
+		var done bool
+		if done, err = f.decodeOwn(v, out); done && (err == nil || f.FromExact) {
+			return err
+		}
+		out.SetZero() // a mock of that name may return the public JSON
+	}
+	if other := v.DecodeResult(mirrorhook.FromExact{Dst: dst}); other != nil {
+		return cmp.Or(err, other)
+	}
+	return nil
+}
+
+// readers caches readerFor: readerKey → reader.
+var readers sync.Map
+
+type readerKey struct {
+	method *mirror.Method
+	into   reflect.Type
+}
+
+// decodeOwn reports false if out is meant for what the definition returns.
+func (f Form) decodeOwn(v codec.Value, out reflect.Value) (done bool, err error) {
 	t := out.Type()
-	if fansOut {
+	if f.FansOut {
 		if t.Kind() != reflect.Slice {
 			return false, nil
 		}
 		t = t.Elem()
 	}
-	read := cmd.readerFor(t)
+	cached, ok := readers.Load(readerKey{f.Method, t})
+	if !ok {
+		cached = (&Command{Signature: f.Method.Function, Method: f.Method}).readerFor(t)
+		readers.Store(readerKey{f.Method, t}, cached)
+	}
+	read, _ := cached.(reader)
 	switch {
 	case read == nil:
 		return false, nil
-	case !fansOut:
+	case !f.FansOut:
 		return true, read(v, out)
 	}
 	var elements []codec.Value
@@ -63,6 +103,9 @@ func (cmd *Command) readerFor(t reflect.Type) reader {
 		return fromMirror(own)
 	case result == nil || readsOutput(t, cmd.result(), own != nil):
 		return fromMirror(cmd.outputFor(t))
+	}
+	if own == nil && fits(result.Mirror(), t) {
+		own = t
 	}
 	if own != nil {
 		return resultFromMirror(own)
@@ -135,6 +178,10 @@ func fromMirror(sent reflect.Type, index ...int) reader {
 		}
 		if len(index) > 0 {
 			m = m.FieldByIndex(index)
+		}
+		if m.Type() == out.Type() {
+			out.Set(m)
+			return nil
 		}
 		p, err := mirror.PlanFor(out.Type(), m.Type())
 		if err != nil {

@@ -118,9 +118,9 @@ func TestGuideOptionsAndMiddleware(t *testing.T) {
 
 func sumOfQuotes(ctx context.Context, client *mpreg.Client) (int, error) {
 	r := mpreg.NewRequest()
-	parcels := ParcelsList.Add(r)               // List(ctx) ([]Parcel, error)
-	quotes := RatesQuote.Add(r, parcels.Each()) // Quote(ctx, Parcel) (*Quote, error)
-	sum := RatesSum.Add(r, quotes)              // Sum(ctx, []*Quote) (int, error)
+	parcels := ParcelsList.Add(r)               // returns a []Parcel
+	quotes := RatesQuote.Add(r, parcels.Each()) // takes a Parcel, and returns a *Quote
+	sum := RatesSum.Add(r, quotes)              // takes a []*Quote, and returns an int
 	resp, err := client.Do(ctx, r)
 	if err != nil {
 		return 0, err

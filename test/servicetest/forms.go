@@ -4,16 +4,19 @@ import (
 	"context"
 	"encoding/json"
 	"net/url"
+	"strconv"
 )
 
 //go:generate go tool mpreggen -exact -prefix forms Forms
-//mpreggen:readonly Forms.Echo
+//mpreggen:readonly Forms.Echo Forms.Label
 //mpreggen:accept Forms.Split
 
 // Forms passes values whose mirrors differ from their public JSON in ways other than those of a [Parcel].
 type Forms interface {
 	Echo(ctx context.Context, form Form) (Form, error)
 	Split(ctx context.Context, form *Form) (Weight, Stage, error)
+	Adopt(ctx context.Context, stage Stage, pet Pet, owner Owner) (Pet, error)
+	Label(ctx context.Context, labels *map[string]any, pet Pet) (string, error)
 }
 
 // A Form has a field of each such kind.
@@ -40,4 +43,17 @@ func (w Weight) MarshalJSON() ([]byte, error) {
 type Cached struct {
 	Key   string `json:"key"`
 	Cache string `json:"cache" mpreg:"-"`
+}
+
+// A Pet has the key "id" in an embedded struct, and in a field.
+type Pet struct {
+	Entity
+
+	Owner Owner                     `json:"owner"`
+	_     [strconv.IntSize / 8]byte // the generated code must compile on every architecture
+}
+
+// An Owner has the key "id" itself.
+type Owner struct {
+	ID int `json:"id"`
 }

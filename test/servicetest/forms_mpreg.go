@@ -13,14 +13,24 @@ import (
 	"github.com/mpreg/mpreg/exact"
 )
 
+// FormsAdopt defines [Forms.Adopt] for call graphs and checks.
+const FormsAdopt mpreg.Def[func(ctx context.Context, stage int, pet FormsPetMirror, owner FormsOwnerMirror) (FormsAdoptOutput, error)] = "forms.Adopt"
+
 // FormsEcho defines [Forms.Echo] for call graphs and checks.
 const FormsEcho mpreg.Def[func(ctx context.Context, form FormsFormMirror) (FormsEchoOutput, error)] = "forms.Echo"
+
+// FormsLabel defines [Forms.Label] for call graphs and checks.
+const FormsLabel mpreg.Def[func(ctx context.Context, labels *struct {
+	Value map[string]any "json:\"value\""
+}, pet FormsPetMirror) (FormsLabelOutput, error)] = "forms.Label"
 
 // FormsSplit defines [Forms.Split] for call graphs and checks.
 const FormsSplit mpreg.Def[func(ctx context.Context, form *FormsFormMirror) (FormsSplitOutput, error)] = "forms.Split"
 
 func init() {
+	exact.Declare(FormsAdopt, FormsClient.Adopt)
 	exact.Declare(FormsEcho, FormsClient.Echo)
+	exact.Declare(FormsLabel, FormsClient.Label)
 	exact.Declare(FormsSplit, FormsClient.Split)
 	exact.DeclareConstants(map[string]Stage{
 		"Delivered": Delivered,
@@ -39,7 +49,9 @@ type FormsRegistrar struct {
 	// Options apply to each method, before the method's own.
 	Options []mpreg.FuncOption
 
+	AdoptOptions []mpreg.FuncOption
 	EchoOptions  []mpreg.FuncOption
+	LabelOptions []mpreg.FuncOption
 	SplitOptions []mpreg.FuncOption
 }
 
@@ -49,7 +61,9 @@ func (r FormsRegistrar) Register(server *mpreg.Server, impl Forms, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
+		exact.Register(FormsAdopt, server, impl.Adopt, locs, options(r.AdoptOptions, mpreg.Params("stage", "pet", "owner"))...),
 		exact.Register(FormsEcho, server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("form"))...),
+		exact.Register(FormsLabel, server, impl.Label, locs, options(r.LabelOptions, mpreg.Params("labels", "pet"))...),
 		exact.Register(FormsSplit, server, impl.Split, locs, options(r.SplitOptions, mpreg.Params("form"))...),
 	)
 }
@@ -61,9 +75,21 @@ type FormsClient []mpreg.CallOption
 
 var _ Forms = FormsClient{}
 
+// Adopt calls [FormsAdopt].
+func (c FormsClient) Adopt(ctx context.Context, stage Stage, pet Pet, owner Owner) (result Pet, err error) {
+	err = exact.Call(ctx, FormsAdopt, c, []any{&stage, &pet, &owner}, &result)
+	return result, err
+}
+
 // Echo calls [FormsEcho].
 func (c FormsClient) Echo(ctx context.Context, form Form) (result Form, err error) {
 	err = exact.Call(ctx, FormsEcho, c, []any{&form}, &result)
+	return result, err
+}
+
+// Label calls [FormsLabel].
+func (c FormsClient) Label(ctx context.Context, labels *map[string]any, pet Pet) (result string, err error) {
+	err = exact.Call(ctx, FormsLabel, c, []any{&labels, &pet}, &result)
 	return result, err
 }
 
@@ -73,11 +99,29 @@ func (c FormsClient) Split(ctx context.Context, form *Form) (result Weight, resu
 	return result, result2, err
 }
 
+// FormsAdoptOutput is the result of [FormsAdopt].
+type FormsAdoptOutput struct {
+	Result  FormsPetMirror   `json:"result"`
+	Arg2    FormsPetMirror   `json:"arg2,omitzero"`
+	Arg3    FormsOwnerMirror `json:"arg3,omitzero"`
+	Changed [][]string       `json:"changed,omitzero"`
+}
+
 // FormsEchoOutput is the result of [FormsEcho].
 type FormsEchoOutput struct {
 	Result  FormsFormMirror `json:"result"`
 	Arg1    FormsFormMirror `json:"arg1,omitzero" mpreg:"readonly"`
 	Changed [][]string      `json:"changed,omitzero"`
+}
+
+// FormsLabelOutput is the result of [FormsLabel].
+type FormsLabelOutput struct {
+	Result string `json:"result"`
+	Arg1   *struct {
+		Value map[string]any "json:\"value\""
+	} `json:"arg1,omitzero" mpreg:"readonly"`
+	Arg2    FormsPetMirror `json:"arg2,omitzero" mpreg:"readonly"`
+	Changed [][]string     `json:"changed,omitzero"`
 }
 
 // FormsSplitOutput is the result of [FormsSplit].
@@ -100,6 +144,18 @@ func (m *FormsCachedMirror) CopyFrom(v *Cached) error { return exact.ToMirror(m,
 // CopyTo sets v to the value that m mirrors.
 func (m *FormsCachedMirror) CopyTo(v *Cached) error { return exact.FromMirror(v, m) }
 
+// FormsEntityMirror is the form in which servicetest.Entity is sent.
+type FormsEntityMirror struct {
+	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Entity"`
+	ID int      `json:"id"`
+}
+
+// CopyFrom sets m to the mirror of v.
+func (m *FormsEntityMirror) CopyFrom(v *Entity) error { return exact.ToMirror(m, v) }
+
+// CopyTo sets v to the value that m mirrors.
+func (m *FormsEntityMirror) CopyTo(v *Entity) error { return exact.FromMirror(v, m) }
+
 // FormsFormMirror is the form in which servicetest.Form is sent.
 type FormsFormMirror struct {
 	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Form"`
@@ -120,6 +176,31 @@ func (m *FormsFormMirror) CopyFrom(v *Form) error { return exact.ToMirror(m, v) 
 
 // CopyTo sets v to the value that m mirrors.
 func (m *FormsFormMirror) CopyTo(v *Form) error { return exact.FromMirror(v, m) }
+
+// FormsOwnerMirror is the form in which servicetest.Owner is sent.
+type FormsOwnerMirror struct {
+	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Owner"`
+	ID int      `json:"id"`
+}
+
+// CopyFrom sets m to the mirror of v.
+func (m *FormsOwnerMirror) CopyFrom(v *Owner) error { return exact.ToMirror(m, v) }
+
+// CopyTo sets v to the value that m mirrors.
+func (m *FormsOwnerMirror) CopyTo(v *Owner) error { return exact.FromMirror(v, m) }
+
+// FormsPetMirror is the form in which servicetest.Pet is sent.
+type FormsPetMirror struct {
+	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Pet"`
+	Entity FormsEntityMirror `json:"Entity"`
+	Owner  FormsOwnerMirror  `json:"owner"`
+}
+
+// CopyFrom sets m to the mirror of v.
+func (m *FormsPetMirror) CopyFrom(v *Pet) error { return exact.ToMirror(m, v) }
+
+// CopyTo sets v to the value that m mirrors.
+func (m *FormsPetMirror) CopyTo(v *Pet) error { return exact.FromMirror(v, m) }
 
 // FormsWeightMirror is the form in which servicetest.Weight is sent.
 type FormsWeightMirror struct {
@@ -142,6 +223,11 @@ func _(runGoGenerate *Cached) {
 }
 
 // This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Entity) {
+	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
 func _(runGoGenerate *Form) {
 	_ = (*struct {
 		Weight Weight
@@ -153,6 +239,17 @@ func _(runGoGenerate *Form) {
 		Stages map[Stage]int
 		Local  Cached
 	})(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Owner) {
+	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pet) {
+	_ = (*Entity)(&runGoGenerate.Entity) // run "go generate"
+	_ = (*Owner)(&runGoGenerate.Owner)   // run "go generate"
 }
 
 // This fails to compile if the type has changed since its mirror was generated.

@@ -3,6 +3,7 @@ package servicetest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 
@@ -18,6 +19,15 @@ func (forms) Echo(_ context.Context, form Form) (Form, error) { return form, nil
 func (forms) Split(_ context.Context, form *Form) (Weight, Stage, error) {
 	form.Serial++
 	return form.Weight, Shipped, nil
+}
+
+func (forms) Adopt(_ context.Context, stage Stage, pet Pet, owner Owner) (Pet, error) {
+	pet.Owner.ID += owner.ID + 100*int(stage)
+	return pet, nil
+}
+
+func (forms) Label(_ context.Context, labels *map[string]any, pet Pet) (string, error) {
+	return fmt.Sprint(*labels, pet.ID, pet.Owner.ID), nil
 }
 
 const (
@@ -60,6 +70,18 @@ var formCases = map[string]graphCase{
 	}),
 	"map behind a pointer": gives(Form{Limits: &map[string]int{"a": 2}}, func(r *request) *command {
 		return FormsEcho.Add(r, object{"limits": object{"a": plainDouble.Add(r, 1)}})
+	}),
+	"keyword of a field": gives("map[k:1] 0 7", func(r *request) *command {
+		return FormsLabel.Add(r, object{"k": int64(1)}, mpreg.Kwargs{"owner": object{"id": 7}})
+	}),
+	"pointer in its mirror form": gives("map[k:1] 3 0", func(r *request) *command {
+		return FormsLabel.Add(r, object{"value": object{"k": 1}}, mpreg.Kwargs{"pet": object{"id": 3}})
+	}),
+	"keywords of several parameters": gives(Pet{Entity: Entity{1}, Owner: Owner{207}}, func(r *request) *command {
+		return FormsAdopt.Add(r, mpreg.Kwargs{"stage": Delivered, "pet": Pet{Entity: Entity{1}}, "owner": object{"id": 7}})
+	}),
+	"keywords that fit already": gives("map[k:1] 0 7", func(r *request) *command {
+		return FormsLabel.Add(r, mpreg.Kwargs{"labels": object{"value": object{"k": 1}}, "pet": object{"owner": object{"id": 7}}})
 	}),
 	"quoted field": func(t *testing.T, c *mpreg.Client) {
 		build := func(r *request) *command { return plainSerial.Add(r, echoed(r, "serial")) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"testing"
 	"testing/synctest"
 
@@ -49,6 +50,9 @@ func registerOtherForms(i int, s *mpreg.Server) error {
 		exact.Register(undeclaredGet, s, depot(i).Get, locs), exact.Register(undeclaredOffer, s, depot(i).Offer, locs),
 		exact.Register(undeclaredWeigh, s, depot(i).Weigh, locs),
 		s.Register("reply", func() reply { return reply{cents{5}} }, locs...),
+		s.Register("replyTo", func(any) reply { return reply{cents{5}} }, locs...),
+		s.Register(string(GuideShow), func(id int) Show { return Show{Entity: Entity{id}} }),
+		s.Register(string(GuideBook), func(order object) object { return order }),
 		s.Register("same", func(v mpreg.Value) mpreg.Value { return v }, locs...),
 		s.Register("cents", func(list []cents) int { return list[0].Cents + 10*list[len(list)-1].Cents }, locs...),
 		s.Register("id", func(w weighed) int { return w.ID }, locs...),
@@ -74,6 +78,8 @@ const (
 	isPromoted = `has the key "id", which an exact function takes within the object "Entity"`
 )
 
+func passOn(next mpreg.Invoker) mpreg.Invoker { return next }
+
 type object = map[string]any
 
 func untypedOffers(r *request) *command {
@@ -92,8 +98,11 @@ var otherFormCases = map[string]graphCase{
 		return r.Add("nested", object{"Quote": r.Add("undeclared.Offer", 0).At("shard=1")}).At("shard=1")
 	}),
 	"output after a chain": fails[int](isOutput, func(r *request) *command {
-		offer := r.Add("same", r.Add("undeclared.Offer", 0).At("shard=1")).At("shard=1")
+		offer := r.Add("undeclared.Offer", r.Add("same", 0).At("shard=1")).At("shard=1")
 		return r.Add("nested", mpreg.Kwargs{"Quote": offer}).At("shard=0")
+	}),
+	"output into a chain": fails[int](isOutput, func(r *request) *command {
+		return r.Add("same", r.Add("nested", object{"Quote": r.Add("undeclared.Offer", 0).At("shard=0")}).At("shard=1")).At("shard=1")
 	}),
 	"output to optional fields":  calls(optionalCents{}, isOutput, "undeclared.Offer", 0),
 	"outputs as a literal":       calls(0, isOutput, "undeclared.Weigh", []object{{"result": object{"grams": 1}}}),
@@ -124,7 +133,7 @@ var otherFormCases = map[string]graphCase{
 	}),
 	"declared, Call": calls(parcel(1), "", string(ParcelsGet), 1),
 	"declared, intercepted": func(t *testing.T, c *mpreg.Client) {
-		calls(parcel(1), "", string(ParcelsGet), 1)(t, c.With(mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker { return next })))
+		calls(parcel(1), "", string(ParcelsGet), 1)(t, c.With(mpreg.Intercept(passOn)))
 	},
 	"declared, Stream": func(t *testing.T, c *mpreg.Client) {
 		var got []any
@@ -136,6 +145,35 @@ var otherFormCases = map[string]graphCase{
 	"a newer caller's field": calls(101, "", string(RatesWeigh), []object{{"Entity": object{"id": 1}, "id": 5, "grams": 100}}),
 	"an unknown key":         calls(0, "", string(RatesSum), []object{{"other": object{"cents": 1}}}),
 
+	"ignored output":                      calls(struct{}{}, "", "undeclared.Offer", 0),
+	"a newer caller's field named result": calls(0, "", string(RatesWeigh), []object{{"result": object{"new": 1}}}),
+	"intercepted": func(t *testing.T, c *mpreg.Client) {
+		calls(struct{ Result weighed }{}, isMirror, "undeclared.Get", 1)(t, c.With(mpreg.Intercept(passOn)))
+	},
+	"a definition of another stream": func(t *testing.T, c *mpreg.Client) {
+		var got []any
+		for p, err := range mpreg.Def[func(context.Context) iter.Seq2[Parcel, error]](ParcelsWatch).Bind(c)(t.Context()) {
+			got = append(got, p, err)
+		}
+		wantEqual(t, "the items", got, []any{parcel(1), nil, parcel(2), nil})
+	},
+
+	"plain: after an exact call": gives(0, func(r *request) *command {
+		return r.Add("cents", r.Add("reply").AtEach("shard=*").After(r.Add("undeclared.Get", 1)))
+	}),
+	"plain: Get beside an exact call": gives([]cents{{}, {}}, func(r *request) *command {
+		return r.Add("reply").AtEach("shard=*").After(r.Add("undeclared.Get", 1))
+	}),
+	"plain: end of a chain": gives(optionalCents{}, func(r *request) *command {
+		return r.Add("replyTo", r.Add("undeclared.Get", 1).At("shard=1")).At("shard=1")
+	}),
+	"plain: a mock with a declared name": gives(Show{Entity: Entity{4}}, func(r *request) *command { return r.Add(string(GuideShow), 4) }),
+	"plain: a definition with a declared name": func(t *testing.T, c *mpreg.Client) {
+		var book func(context.Context, Order) (object, error)
+		testkit.Must(t, mpreg.Bind(c, string(GuideBook), &book))
+		got, err := book(t.Context(), Order{Show: 1, Seats: 2})
+		wantEqual(t, "the keys that were sent", []any{got, err}, []any{object{"show_id": int64(1)}, nil})
+	},
 	"plain: result as an argument": calls(0, "", "cents", []reply{{cents{1}}}),
 	"plain: result passed on":      gives(0, func(r *request) *command { return r.Add("cents", r.Add("reply").AtEach("shard=*")) }),
 	"plain: result to Get":         gives([]cents{{}, {}}, func(r *request) *command { return r.Add("reply").AtEach("shard=*") }),
