@@ -8,7 +8,7 @@ import (
 )
 
 //go:generate go tool mpreggen -exact -prefix forms Forms
-//mpreggen:readonly Forms.Echo Forms.Label
+//mpreggen:readonly Forms.Echo Forms.Label Forms.Index
 //mpreggen:accept Forms.Split
 
 // Forms passes values whose mirrors differ from their public JSON in ways other than those of a [Parcel].
@@ -17,6 +17,10 @@ type Forms interface {
 	Split(ctx context.Context, form *Form) (Weight, Stage, error)
 	Adopt(ctx context.Context, stage Stage, pet Pet, owner Owner) (Pet, error)
 	Label(ctx context.Context, labels *map[string]any, pet Pet) (string, error)
+	Index(ctx context.Context, pets map[string]Pets) (map[string]Pets, error)
+	Tags(ctx context.Context) (Tags, error)
+	Chain(ctx context.Context, link *Link) (*Link, error)
+	Ping(ctx context.Context, n int) error
 }
 
 // A Form has a field of each such kind.
@@ -56,4 +60,15 @@ type Pet struct {
 // An Owner has the key "id" itself.
 type Owner struct {
 	ID int `json:"id"`
+}
+
+// Pets is a list with a name.
+type Pets []Pet
+
+// Tags is a map with a name, which could also hold an output.
+type Tags map[string]any
+
+// A Link refers to its own type, and has the same mirror as its public JSON.
+type Link struct {
+	Next []*Link `json:"next"`
 }

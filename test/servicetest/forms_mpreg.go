@@ -16,22 +16,38 @@ import (
 // FormsAdopt defines [Forms.Adopt] for call graphs and checks.
 const FormsAdopt mpreg.Def[func(ctx context.Context, stage int, pet FormsPetMirror, owner FormsOwnerMirror) (FormsAdoptOutput, error)] = "forms.Adopt"
 
+// FormsChain defines [Forms.Chain] for call graphs and checks.
+const FormsChain mpreg.Def[func(ctx context.Context, link *FormsLinkMirror) (FormsChainOutput, error)] = "forms.Chain"
+
 // FormsEcho defines [Forms.Echo] for call graphs and checks.
 const FormsEcho mpreg.Def[func(ctx context.Context, form FormsFormMirror) (FormsEchoOutput, error)] = "forms.Echo"
+
+// FormsIndex defines [Forms.Index] for call graphs and checks.
+const FormsIndex mpreg.Def[func(ctx context.Context, pets map[string][]FormsPetMirror) (FormsIndexOutput, error)] = "forms.Index"
 
 // FormsLabel defines [Forms.Label] for call graphs and checks.
 const FormsLabel mpreg.Def[func(ctx context.Context, labels *struct {
 	Value map[string]any "json:\"value\""
 }, pet FormsPetMirror) (FormsLabelOutput, error)] = "forms.Label"
 
+// FormsPing defines [Forms.Ping] for call graphs and checks.
+const FormsPing mpreg.Def[func(ctx context.Context, n int) error] = "forms.Ping"
+
 // FormsSplit defines [Forms.Split] for call graphs and checks.
 const FormsSplit mpreg.Def[func(ctx context.Context, form *FormsFormMirror) (FormsSplitOutput, error)] = "forms.Split"
 
+// FormsTags defines [Forms.Tags] for call graphs and checks.
+const FormsTags mpreg.Def[func(ctx context.Context) (FormsTagsOutput, error)] = "forms.Tags"
+
 func init() {
 	exact.Declare(FormsAdopt, FormsClient.Adopt)
+	exact.Declare(FormsChain, FormsClient.Chain)
 	exact.Declare(FormsEcho, FormsClient.Echo)
+	exact.Declare(FormsIndex, FormsClient.Index)
 	exact.Declare(FormsLabel, FormsClient.Label)
+	exact.Declare(FormsPing, FormsClient.Ping)
 	exact.Declare(FormsSplit, FormsClient.Split)
+	exact.Declare(FormsTags, FormsClient.Tags)
 	exact.DeclareConstants(map[string]Stage{
 		"Delivered": Delivered,
 		"Packed":    Packed,
@@ -50,9 +66,13 @@ type FormsRegistrar struct {
 	Options []mpreg.FuncOption
 
 	AdoptOptions []mpreg.FuncOption
+	ChainOptions []mpreg.FuncOption
 	EchoOptions  []mpreg.FuncOption
+	IndexOptions []mpreg.FuncOption
 	LabelOptions []mpreg.FuncOption
+	PingOptions  []mpreg.FuncOption
 	SplitOptions []mpreg.FuncOption
+	TagsOptions  []mpreg.FuncOption
 }
 
 // Register registers the methods of impl with the given locs.
@@ -62,9 +82,13 @@ func (r FormsRegistrar) Register(server *mpreg.Server, impl Forms, locs ...strin
 	}
 	return errors.Join(
 		exact.Register(FormsAdopt, server, impl.Adopt, locs, options(r.AdoptOptions, mpreg.Params("stage", "pet", "owner"))...),
+		exact.Register(FormsChain, server, impl.Chain, locs, options(r.ChainOptions, mpreg.Params("link"))...),
 		exact.Register(FormsEcho, server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("form"))...),
+		exact.Register(FormsIndex, server, impl.Index, locs, options(r.IndexOptions, mpreg.Params("pets"))...),
 		exact.Register(FormsLabel, server, impl.Label, locs, options(r.LabelOptions, mpreg.Params("labels", "pet"))...),
+		exact.Register(FormsPing, server, impl.Ping, locs, options(r.PingOptions, mpreg.Params("n"))...),
 		exact.Register(FormsSplit, server, impl.Split, locs, options(r.SplitOptions, mpreg.Params("form"))...),
+		exact.Register(FormsTags, server, impl.Tags, locs, options(r.TagsOptions)...),
 	)
 }
 
@@ -81,9 +105,21 @@ func (c FormsClient) Adopt(ctx context.Context, stage Stage, pet Pet, owner Owne
 	return result, err
 }
 
+// Chain calls [FormsChain].
+func (c FormsClient) Chain(ctx context.Context, link *Link) (result *Link, err error) {
+	err = exact.Call(ctx, FormsChain, c, []any{&link}, &result)
+	return result, err
+}
+
 // Echo calls [FormsEcho].
 func (c FormsClient) Echo(ctx context.Context, form Form) (result Form, err error) {
 	err = exact.Call(ctx, FormsEcho, c, []any{&form}, &result)
+	return result, err
+}
+
+// Index calls [FormsIndex].
+func (c FormsClient) Index(ctx context.Context, pets map[string]Pets) (result map[string]Pets, err error) {
+	err = exact.Call(ctx, FormsIndex, c, []any{&pets}, &result)
 	return result, err
 }
 
@@ -93,10 +129,22 @@ func (c FormsClient) Label(ctx context.Context, labels *map[string]any, pet Pet)
 	return result, err
 }
 
+// Ping calls [FormsPing].
+func (c FormsClient) Ping(ctx context.Context, n int) (err error) {
+	err = exact.Call(ctx, FormsPing, c, []any{&n})
+	return err
+}
+
 // Split calls [FormsSplit].
 func (c FormsClient) Split(ctx context.Context, form *Form) (result Weight, result2 Stage, err error) {
 	err = exact.Call(ctx, FormsSplit, c, []any{&form}, &result, &result2)
 	return result, result2, err
+}
+
+// Tags calls [FormsTags].
+func (c FormsClient) Tags(ctx context.Context) (result Tags, err error) {
+	err = exact.Call(ctx, FormsTags, c, nil, &result)
+	return result, err
 }
 
 // FormsAdoptOutput is the result of [FormsAdopt].
@@ -107,11 +155,25 @@ type FormsAdoptOutput struct {
 	Changed [][]string       `json:"changed,omitzero"`
 }
 
+// FormsChainOutput is the result of [FormsChain].
+type FormsChainOutput struct {
+	Result  *FormsLinkMirror `json:"result"`
+	Arg1    *FormsLinkMirror `json:"arg1,omitzero"`
+	Changed [][]string       `json:"changed,omitzero"`
+}
+
 // FormsEchoOutput is the result of [FormsEcho].
 type FormsEchoOutput struct {
 	Result  FormsFormMirror `json:"result"`
 	Arg1    FormsFormMirror `json:"arg1,omitzero" mpreg:"readonly"`
 	Changed [][]string      `json:"changed,omitzero"`
+}
+
+// FormsIndexOutput is the result of [FormsIndex].
+type FormsIndexOutput struct {
+	Result  map[string][]FormsPetMirror `json:"result"`
+	Arg1    map[string][]FormsPetMirror `json:"arg1,omitzero" mpreg:"readonly"`
+	Changed [][]string                  `json:"changed,omitzero"`
 }
 
 // FormsLabelOutput is the result of [FormsLabel].
@@ -130,6 +192,11 @@ type FormsSplitOutput struct {
 	Result2 int               `json:"result2"`
 	Arg1    *FormsFormMirror  `json:"arg1,omitzero"`
 	Changed [][]string        `json:"changed,omitzero"`
+}
+
+// FormsTagsOutput is the result of [FormsTags].
+type FormsTagsOutput struct {
+	Result map[string]any `json:"result"`
 }
 
 // FormsCachedMirror is the form in which servicetest.Cached is sent.
@@ -176,6 +243,18 @@ func (m *FormsFormMirror) CopyFrom(v *Form) error { return exact.ToMirror(m, v) 
 
 // CopyTo sets v to the value that m mirrors.
 func (m *FormsFormMirror) CopyTo(v *Form) error { return exact.FromMirror(v, m) }
+
+// FormsLinkMirror is the form in which servicetest.Link is sent.
+type FormsLinkMirror struct {
+	_    struct{}           `mirrors:"github.com/mpreg/mpreg/test/servicetest.Link"`
+	Next []*FormsLinkMirror `json:"next"`
+}
+
+// CopyFrom sets m to the mirror of v.
+func (m *FormsLinkMirror) CopyFrom(v *Link) error { return exact.ToMirror(m, v) }
+
+// CopyTo sets v to the value that m mirrors.
+func (m *FormsLinkMirror) CopyTo(v *Link) error { return exact.FromMirror(v, m) }
 
 // FormsOwnerMirror is the form in which servicetest.Owner is sent.
 type FormsOwnerMirror struct {
@@ -242,6 +321,11 @@ func _(runGoGenerate *Form) {
 }
 
 // This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Link) {
+	_ = (*struct{ Next []*Link })(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
 func _(runGoGenerate *Owner) {
 	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
 }
@@ -253,8 +337,18 @@ func _(runGoGenerate *Pet) {
 }
 
 // This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Pets) {
+	_ = (*[]Pet)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
 func _(runGoGenerate *Stage) {
 	_ = (*int)(runGoGenerate) // run "go generate"
+}
+
+// This fails to compile if the type has changed since its mirror was generated.
+func _(runGoGenerate *Tags) {
+	_ = (*map[string]any)(runGoGenerate) // run "go generate"
 }
 
 // This fails to compile if the type has changed since its mirror was generated.

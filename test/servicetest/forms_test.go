@@ -30,16 +30,28 @@ func (forms) Label(_ context.Context, labels *map[string]any, pet Pet) (string, 
 	return fmt.Sprint(*labels, pet.ID, pet.Owner.ID), nil
 }
 
+func (forms) Index(_ context.Context, pets map[string]Pets) (map[string]Pets, error) {
+	return pets, nil
+}
+func (forms) Tags(context.Context) (Tags, error)                 { return Tags{"a": "b"}, nil }
+func (forms) Chain(_ context.Context, link *Link) (*Link, error) { return &Link{[]*Link{link}}, nil }
+func (forms) Ping(context.Context, int) error                    { return nil }
+
 const (
-	plainKey    mpreg.Def[func(context.Context, Cached) (string, error)]     = "key"
-	plainSerial mpreg.Def[func(context.Context, int64) (int64, error)]       = "serial"
-	plainStages mpreg.Def[func(context.Context, map[Stage]int) (int, error)] = "stages"
-	plainWeight mpreg.Def[func(context.Context) (Weight, error)]             = "weight"
+	plainLink   mpreg.Def[func(context.Context, *Link) (*Link, error)]         = "echo"
+	plainPet    mpreg.Def[func(context.Context) (Pet, error)]                  = "pet"
+	plainPets   mpreg.Def[func(context.Context, map[string]Pets) (int, error)] = "pets"
+	plainImage  mpreg.Def[func(context.Context) (*Image, error)]               = "image"
+	plainKey    mpreg.Def[func(context.Context, Cached) (string, error)]       = "key"
+	plainSerial mpreg.Def[func(context.Context, int64) (int64, error)]         = "serial"
+	plainStages mpreg.Def[func(context.Context, map[Stage]int) (int, error)]   = "stages"
+	plainWeight mpreg.Def[func(context.Context) (Weight, error)]               = "weight"
 )
 
 func registerForms(i int, s *mpreg.Server) error {
 	return errors.Join(
 		RegisterForms(s, forms{}), registerDepot(i, s),
+		s.Register("extra", func(w weighed) int { return w.ID }),
 		plainKey.Register(s, func(_ context.Context, c Cached) (string, error) { return c.Key, nil }, nil),
 		plainSerial.Register(s, func(_ context.Context, n int64) (int64, error) { return n, nil }, nil),
 	)
@@ -50,6 +62,10 @@ func someForm() Form {
 }
 
 func echoed(r *request, path ...any) *mpreg.Ref { return FormsEcho.Add(r, someForm()).Field(path...) }
+
+type otherPets []Pet
+
+func somePets() map[string][]Pet { return map[string][]Pet{"a": {{Entity: Entity{1}}}} }
 
 type splitOutput struct {
 	Result Weight
@@ -83,6 +99,30 @@ var formCases = map[string]graphCase{
 	"keywords that fit already": gives("map[k:1] 0 7", func(r *request) *command {
 		return FormsLabel.Add(r, mpreg.Kwargs{"labels": object{"value": object{"k": 1}}, "pet": object{"owner": object{"id": 7}}})
 	}),
+	"lists without their name": gives(somePets(), func(r *request) *command { return FormsIndex.Add(r, somePets()) }),
+	"map with a name":          gives(Tags{"a": "b"}, func(r *request) *command { return FormsTags.Add(r) }),
+	"map of any is the output": gives(object{"result": object{"a": "b"}}, func(r *request) *command { return FormsTags.Add(r) }),
+	"any is the output":        gives[any](object{"result": object{"a": "b"}}, func(r *request) *command { return FormsTags.Add(r) }),
+	"any within a result":      gives("b", func(r *request) *command { return r.Add("echo", FormsTags.Add(r).Field("a")) }),
+	"part of the output":       gives(struct{ Result any }{object{"a": "b"}}, func(r *request) *command { return FormsTags.Add(r) }),
+	"no result":                gives(0, func(r *request) *command { return FormsPing.Add(r, 1).Optional(0, nil) }),
+	"recursive type, through plain": gives(&Link{[]*Link{{[]*Link{nil}}}}, func(r *request) *command {
+		return FormsChain.Add(r, plainLink.Add(r, FormsChain.Add(r, nil)))
+	}),
+	"two parts of each element": gives([]Pet{{Entity: Entity{1}, Owner: Owner{100}}, {Entity: Entity{2}, Owner: Owner{200}}}, func(r *request) *command {
+		each := ParcelsList.Add(r).Each()
+		return FormsAdopt.Add(r, Packed, object{"id": each.Field("id")}, object{"id": each.Field("grams")})
+	}),
+	"the caller's values stay": func(t *testing.T, c *mpreg.Client) {
+		keywords, args := mpreg.Kwargs{"parcel": parcel(1)}, []any{parcel(1)}
+		gives(Quote{Cents: 1111}, func(r *request) *command { return RatesQuote.Add(r, keywords) })(t, c)
+		gives(Quote{Cents: 1111}, func(r *request) *command { return RatesQuote.Add(r, args...) })(t, c)
+		calls(Quote{Cents: 1111}, "", string(RatesQuote), args...)(t, c)
+		wantEqual(t, "the arguments", []any{keywords["parcel"], args[0]}, []any{parcel(1), parcel(1)})
+	},
+	"other keys of an exact result": gives(0, func(r *request) *command {
+		return r.Add("extra", object{"entity": object{}, "Other": object{}, "Entity": 1, "result": object{"id": 1}, "grams": RatesWeigh.Add(r).Field("result")})
+	}),
 	"quoted field": func(t *testing.T, c *mpreg.Client) {
 		build := func(r *request) *command { return plainSerial.Add(r, echoed(r, "serial")) }
 		gives(int64(7), build)(t, c.With(mpreg.UseCodec(codec.CBOR{})))
@@ -91,8 +131,20 @@ var formCases = map[string]graphCase{
 
 	"refused: part of a URL": fails[any](`does not send ["link" "Host"]`, func(r *request) *command { return r.Add("echo", echoed(r, "link", "Host")) }),
 	"refused: local field":   fails[any](`does not send ["local" "cache"]`, func(r *request) *command { return r.Add("echo", echoed(r, "local", "cache")) }),
-	"refused: number":        fails[any]("json.Number differently", func(r *request) *command { return r.Add("echo", echoed(r, "number")) }),
-	"refused: keys":          fails[int]("differently", func(r *request) *command { return plainStages.Add(r, echoed(r, "stages")) }),
+	"refused: element for a list": fails[int]("have servicetest.Quote, want []*servicetest.Quote", func(r *request) *command {
+		return RatesSum.Add(r, RatesOffer.Add(r, 0))
+	}),
+	"refused: list of parts": fails[int]("have []int, want int", func(r *request) *command {
+		return plainDouble.Add(r, RatesWeigh.Add(r).AtEach("shard=*").Field("result"))
+	}),
+	"refused: list of another name": fails[int]("want servicetest.Pets", func(r *request) *command { return FormsIndex.Add(r, object{"a": otherPets{}}) }),
+	"refused: embedded in a list":   fails[int]("Pets.Entity differently", func(r *request) *command { return plainPets.Add(r, FormsIndex.Add(r, nil)) }),
+	"refused: hidden, from plain":   fails[Class]("Image.Pixels differently", func(r *request) *command { return GuideClassify.Add(r, plainImage.Add(r)) }),
+	"refused: wrong field of plain": fails[Class](`Pet has no field "x"`, func(r *request) *command { return GuideClassify.Add(r, plainPet.Add(r).Field("x")) }),
+	"refused: field of no result":   fails[int]("has no result", func(r *request) *command { return plainDouble.Add(r, FormsPing.Add(r, 1).Field("id")) }),
+	"refused: fan-out into one":     fails[int]("cannot decode result", func(r *request) *command { return RatesWeigh.Add(r).AtEach("shard=*") }),
+	"refused: number":               fails[any]("json.Number differently", func(r *request) *command { return r.Add("echo", echoed(r, "number")) }),
+	"refused: keys":                 fails[int]("differently", func(r *request) *command { return plainStages.Add(r, echoed(r, "stages")) }),
 	"refused: own JSON": fails[Form]("servicetest.Weight differently", func(r *request) *command {
 		return FormsEcho.Add(r, Form{}).Put("weight", plainWeight.Add(r))
 	}),
