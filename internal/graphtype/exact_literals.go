@@ -43,26 +43,6 @@ func (c *Checker) ToMirrors(cmd *Command, hasPuts bool) (err error) {
 	return err
 }
 
-// MirrorArguments returns the arguments of an untyped call, with mirrors for those that have the types of method, which may be nil.
-// Their public JSON could lack fields. It leaves all else to the provider, as with any untyped call.
-func MirrorArguments(method *mirror.Method, args []any) []any {
-	for i := 0; method != nil && i < min(len(args), method.Type.NumIn()-1); i++ {
-		t, form := reflect.TypeOf(args[i]), method.Function.In(i+1)
-		if t == nil || t == form {
-			continue
-		}
-		if form = counterpart(t, method.Type.In(i+1), form); form == nil {
-			continue
-		}
-		m := reflect.New(form).Elem()
-		if p := planFor(t, form); p != nil && p.ToTemplate(m, reflect.ValueOf(args[i])) == nil {
-			args = slices.Clone(args)
-			args[i] = m.Interface()
-		}
-	}
-	return args
-}
-
 // keywordToMirror is toMirror for a keyword argument. If it may name several parameters, only its type can tell which.
 func (c *Checker) keywordToMirror(cmd *Command, keyword string, arg any) (any, error) {
 	places := cmd.placesAt([]string{"kwargs", keyword})

@@ -117,7 +117,6 @@ var formCases = map[string]graphCase{
 		keywords, args := mpreg.Kwargs{"parcel": parcel(1)}, []any{parcel(1)}
 		gives(Quote{Cents: 1111}, func(r *request) *command { return RatesQuote.Add(r, keywords) })(t, c)
 		gives(Quote{Cents: 1111}, func(r *request) *command { return RatesQuote.Add(r, args...) })(t, c)
-		calls(Quote{Cents: 1111}, "", string(RatesQuote), args...)(t, c)
 		wantEqual(t, "the arguments", []any{keywords["parcel"], args[0]}, []any{parcel(1), parcel(1)})
 	},
 	"other keys of an exact result": gives(0, func(r *request) *command {

@@ -75,7 +75,7 @@ func calls[T any](want T, problem, fn string, args ...any) graphCase {
 const (
 	isOutput   = "is the output of an exact function"
 	isMirror   = `has the embedded struct "Entity" as an object`
-	isPromoted = `has the key "id", which an exact function takes within the object "Entity"`
+	isPromoted = `has keys such as "id", which an exact function takes within the object "Entity"`
 )
 
 func passOn(next mpreg.Invoker) mpreg.Invoker { return next }
@@ -121,9 +121,7 @@ var otherFormCases = map[string]graphCase{
 	"each result of a fan-out": gives([]int{2, 4}, func(r *request) *command {
 		return r.Add("double", untypedOffers(r).Field("result").Each().Field("cents"))
 	}),
-	"declared, Get":         gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add(string(ParcelsGet), 1).AtEach("shard=*") }),
-	"declared, an argument": calls(Quote{Cents: 1111}, "", string(RatesQuote), new(parcel(1))),
-	"declared, a literal":   gives(Quote{Cents: 1111}, func(r *request) *command { return r.Add(string(RatesQuote), parcel(1)) }),
+	"declared, Get": gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add(string(ParcelsGet), 1).AtEach("shard=*") }),
 	"fallback without result": fails[int](`whose fallback has no such key`, func(r *request) *command {
 		return r.Add("cents", untypedOffers(r).Optional(0, cents{5}).Field("result"))
 	}),
@@ -145,6 +143,8 @@ var otherFormCases = map[string]graphCase{
 	"a newer caller's field": calls(101, "", string(RatesWeigh), []object{{"Entity": object{"id": 1}, "id": 5, "grams": 100}}),
 	"an unknown key":         calls(0, "", string(RatesSum), []object{{"other": object{"cents": 1}}}),
 
+	"public JSON without an ID":           calls(2, "", string(RatesWeigh), []weighed{{Grams: 2}}),
+	"mirror without an ID":                calls(struct{ Result weighed }{}, "", "undeclared.Get", 0),
 	"ignored output":                      calls(struct{}{}, "", "undeclared.Offer", 0),
 	"a newer caller's field named result": calls(0, "", string(RatesWeigh), []object{{"result": object{"new": 1}}}),
 	"intercepted": func(t *testing.T, c *mpreg.Client) {
@@ -168,17 +168,12 @@ var otherFormCases = map[string]graphCase{
 		return r.Add("replyTo", r.Add("undeclared.Get", 1).At("shard=1")).At("shard=1")
 	}),
 	"plain: a mock with a declared name": gives(Show{Entity: Entity{4}}, func(r *request) *command { return r.Add(string(GuideShow), 4) }),
-	"plain: a definition with a declared name": func(t *testing.T, c *mpreg.Client) {
-		var book func(context.Context, Order) (object, error)
-		testkit.Must(t, mpreg.Bind(c, string(GuideBook), &book))
-		got, err := book(t.Context(), Order{Show: 1, Seats: 2})
-		wantEqual(t, "the keys that were sent", []any{got, err}, []any{object{"show_id": int64(1)}, nil})
-	},
-	"plain: result as an argument": calls(0, "", "cents", []reply{{cents{1}}}),
-	"plain: result passed on":      gives(0, func(r *request) *command { return r.Add("cents", r.Add("reply").AtEach("shard=*")) }),
-	"plain: result to Get":         gives([]cents{{}, {}}, func(r *request) *command { return r.Add("reply").AtEach("shard=*") }),
-	"plain: result to Call":        calls(optionalCents{}, "", "reply"),
-	"plain: embedded as an object": calls(0, "", "id", object{"Entity": object{"id": 1}, "grams": 1}),
+	"plain: a mock gets no hidden field": calls(object{"show_id": int64(1)}, "", string(GuideBook), Order{Show: 1, Seats: 2}),
+	"plain: result as an argument":       calls(0, "", "cents", []reply{{cents{1}}}),
+	"plain: result passed on":            gives(0, func(r *request) *command { return r.Add("cents", r.Add("reply").AtEach("shard=*")) }),
+	"plain: result to Get":               gives([]cents{{}, {}}, func(r *request) *command { return r.Add("reply").AtEach("shard=*") }),
+	"plain: result to Call":              calls(optionalCents{}, "", "reply"),
+	"plain: embedded as an object":       calls(0, "", "id", object{"Entity": object{"id": 1}, "grams": 1}),
 }
 
 // TestValuesInTheOtherForm checks that callers without the method's types get the value or an error, and never zeros. The cases
