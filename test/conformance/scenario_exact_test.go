@@ -31,6 +31,7 @@ func exactGraph(c *cell) {
 	testkit.Must(c, exact.Register(servicetest.ParcelsList, server, func(context.Context) ([]servicetest.Parcel, error) {
 		return []servicetest.Parcel{{Entity: servicetest.Entity{ID: 1}, Secret: "ab"}, {Entity: servicetest.Entity{ID: 2}, Secret: "c"}}, nil
 	}, nil))
+	testkit.Must(c, server.Register("servicetest.First", func(quotes []struct{ Cents int }) int { return quotes[0].Cents }))
 	quote := func(_ context.Context, p servicetest.Parcel) (*servicetest.Quote, error) {
 		return &servicetest.Quote{Cents: 100*p.ID + len(p.Secret)}, nil
 	}
@@ -48,4 +49,15 @@ func exactGraph(c *cell) {
 		sum,
 		step("cents", "identity", ref{"sum", "result"}),
 	)), 102_201)
+
+	// A value in the wrong form would arrive as zeros.
+	c.wantResult(c.do(graph(step("quote", string(servicetest.RatesQuote), map[string]any{"id": 0, "Secret": "abc"}))), map[string]any{
+		"result": map[string]any{"cents": 3},
+	})
+	c.wantError(c.do(graph(step("quote", string(servicetest.RatesQuote), map[string]any{"id": 7, "grams": 1}))), mpreg.InvalidArgument, no)
+	c.wantError(c.do(graph(
+		step("parcels", string(servicetest.ParcelsList)),
+		forEach(step("quotes", string(servicetest.RatesQuote), ref{"parcels", "result"}), "/args/0"),
+		step("first", "servicetest.First", ref{"quotes"}),
+	)), mpreg.InvalidArgument, no)
 }

@@ -106,7 +106,7 @@ var scenarios = []scenario{
 	{"fan-out/merge-fields", mergeFields, "A command takes a field of each result as one list, whatever their size."},
 	{"fan-out/missing-field", mergeMissingField, "If a result lacks that field, the command is `invalid_argument`, not executed."},
 	{"fan-out/fallback-field", mergeFallback, "A fallback contributes its own field, or null."},
-	{"fan-out/exact", exactGraph, "Functions of `mpreggen -exact` pass results on, fan out and merge."},
+	{"fan-out/exact", exactGraph, "Functions of `mpreggen -exact` pass results on, fan out and merge. A value in the wrong form is an error."},
 	{"fan-out/failure", mapFails, "A failed element fails the request, and the error names it."},
 	{"fan-out/shard-list", shardList, "The response lists the shard of each result, which is the call's last loc."},
 	{"fan-out/own-shard", ownShard, "A function is told its shard, and only in a fan-out."},
