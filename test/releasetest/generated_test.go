@@ -29,6 +29,7 @@ func TestRegeneratedCode(t *testing.T) {
 		released := module.generatedFiles()
 		module.goCommand("generate")
 		if !maps.Equal(module.generatedFiles(), released) { // otherwise this would repeat TestGeneratedCode
+			module.expectOwnTypes()
 			module.goCommand("test")
 		}
 
@@ -126,6 +127,17 @@ func newUserModule(t *testing.T, release, library *version) userModule {
 	m := userModule{t, t.TempDir()}
 	testkit.Must(t, writeModule(m.dir, source, library.tree))
 	return m
+}
+
+// expectOwnTypes inverts the one assertion of eighthRelease that a graph refuses a method's own type. With regenerated code, that
+// graph must succeed.
+func (m userModule) expectOwnTypes() {
+	m.t.Helper()
+	path := filepath.Join(m.dir, "test", "servicetest", "library_test.go")
+	if _, err := os.Stat(path); err == nil {
+		text := strings.Replace(readFile(m.t, path), `wantText(t, err, "LibraryMemberMirror")`, "testkit.Must(t, err)", 1)
+		testkit.Must(m.t, os.WriteFile(path, []byte(text), 0o600))
+	}
 }
 
 // generatedFiles returns the contents of mpreggen's output files, by path.
