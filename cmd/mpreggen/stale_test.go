@@ -46,7 +46,7 @@ func TestStaleOutputCanBeGeneratedAgain(t *testing.T) {
 		type Team struct{ ID int 'json:"id"' }
 		type Row struct{ Person 'json:"p"'; Team 'json:"t"'; mu sync.Mutex; Name string; Stage Stage }
 		type Stage int
-		const Packed Stage = 1
+		const Packed, Done Stage = 1, 3
 		//mpreggen:readonly Rows.Put
 		type Rows interface{ Put(context.Context, *Row) error }`, "'", "`")
 	enterModule(t, map[string]string{"shop.go": source, "extra.go": "//go:build !plan9\n\npackage shop\nconst Extra Stage = 2"})
