@@ -84,17 +84,17 @@ func (p *Plan) publish() {
 	if p.mirror.Name() != "" {
 		originalNames.Store(p.mirror.String(), p.original.String())
 	}
-	m := &mirrorhook.Mirror{Unrelated: p.form == boxedForm || marshaler.Of(p.original).Encode != marshaler.None}
+	embedded := make(map[string]string)
 	if p.form == structForm {
-		m.Embedded = make(map[string]string)
 		for _, f := range codec.Fields(p.original) {
 			if _, path := p.fieldAt(f.Key); len(path) > 1 {
-				m.Embedded[strings.ToLower(f.Key)] = path[0]
+				embedded[strings.ToLower(f.Key)] = path[0]
 			}
 		}
 	}
-	if p.form == boxedForm || len(m.Embedded) > 0 || Origin(p.mirror) != "" { // other functions may use any other struct
-		mirrorhook.Declare(p.mirror, m)
+	if p.form == boxedForm || len(embedded) > 0 || Origin(p.mirror) != "" { // other functions may use any other struct
+		isUnrelated := p.form == boxedForm || marshaler.Of(p.original).Encode != marshaler.None
+		mirrorhook.Declare(p.mirror, &mirrorhook.Mirror{Embedded: embedded, Unrelated: isUnrelated})
 	}
 }
 
