@@ -75,6 +75,8 @@ func (m *mirrorSet) withOrigin(s *types.Struct, original types.Type) *types.Stru
 	tags := []string{fmt.Sprintf("mirrors:%q", fullName(original))}
 	if m.mayFallBack(original) {
 		tags[0] += ` mpreg:"fallback"`
+	} else if named, ok := types.Unalias(original).(*types.Named); ok && m.src.moduleOf(named.Obj().Pkg()) == nil {
+		tags[0] += ` mpreg:"standard"`
 	}
 	for _, f := range fieldsOf(s) {
 		fields = append(fields, f.Var)

@@ -44,6 +44,9 @@ type Plan struct {
 	key    *Plan // of a map
 	fields []field
 
+	// added has the indexes of the fields that a later version of Go has added to a struct of the standard library.
+	added []int
+
 	// carrier is the index in the mirror of the field for the [marshaledKey], or 0 if the struct has no fallback.
 	carrier int
 
@@ -186,10 +189,19 @@ func (known planner) planFields(p *Plan) error {
 	if Origin(p.mirror) != "" {
 		next = 1
 	}
-	shared := false
+	// Generated code is committed, and must then work with each version of Go, although those add fields.
+	shared, isStandard := false, next == 1 && p.mirror.Field(0).Tag.Get("mpreg") == "standard"
 	for f := range p.original.Fields() {
 		if isLocal(f) {
 			continue
+		}
+		if isStandard && f.IsExported() {
+			counterpart, ok := p.mirror.FieldByName(f.Name)
+			if !ok {
+				p.added = append(p.added, f.Index[0])
+				continue
+			}
+			next = counterpart.Index[0]
 		}
 		if next == p.mirror.NumField() || !canMirror(p.mirror.Field(next), f) {
 			return staleError(p.original)
@@ -214,7 +226,7 @@ func (known planner) planFields(p *Plan) error {
 		shared = shared || plan.shared
 		next++
 	}
-	if next != p.mirror.NumField() {
+	if next != p.mirror.NumField() && !isStandard {
 		return staleError(p.original)
 	}
 	p.shared = shared

@@ -142,7 +142,7 @@ type KeyringSubmitOutput struct {
 
 // KeyringAttributeTypeAndValueMirror is the form in which pkix.AttributeTypeAndValue is sent.
 type KeyringAttributeTypeAndValueMirror struct {
-	_     struct{} `mirrors:"crypto/x509/pkix.AttributeTypeAndValue"`
+	_     struct{} `mirrors:"crypto/x509/pkix.AttributeTypeAndValue" mpreg:"standard"`
 	Type  []int    `json:"Type"`
 	Value any      `json:"Value"`
 }
@@ -159,7 +159,7 @@ func (m *KeyringAttributeTypeAndValueMirror) CopyTo(v *pkix.AttributeTypeAndValu
 
 // KeyringCertificateMirror is the form in which x509.Certificate is sent.
 type KeyringCertificateMirror struct {
-	_                           struct{}                     `mirrors:"crypto/x509.Certificate"`
+	_                           struct{}                     `mirrors:"crypto/x509.Certificate" mpreg:"standard"`
 	Raw                         []byte                       `json:"Raw"`
 	RawTBSCertificate           []byte                       `json:"RawTBSCertificate"`
 	RawSubjectPublicKeyInfo     []byte                       `json:"RawSubjectPublicKeyInfo"`
@@ -222,7 +222,7 @@ func (m *KeyringCertificateMirror) CopyTo(v *x509.Certificate) error { return ex
 
 // KeyringExtensionMirror is the form in which pkix.Extension is sent.
 type KeyringExtensionMirror struct {
-	_        struct{} `mirrors:"crypto/x509/pkix.Extension"`
+	_        struct{} `mirrors:"crypto/x509/pkix.Extension" mpreg:"standard"`
 	Id       []int    `json:"Id"`
 	Critical bool     `json:"Critical"`
 	Value    []byte   `json:"Value"`
@@ -236,7 +236,7 @@ func (m *KeyringExtensionMirror) CopyTo(v *pkix.Extension) error { return exact.
 
 // KeyringIPNetMirror is the form in which net.IPNet is sent.
 type KeyringIPNetMirror struct {
-	_    struct{} `mirrors:"net.IPNet"`
+	_    struct{} `mirrors:"net.IPNet" mpreg:"standard"`
 	IP   []byte   `json:"IP"`
 	Mask []byte   `json:"Mask"`
 }
@@ -298,7 +298,7 @@ func (m *KeyringKeyJobMirror) CopyTo(v *KeyJob) error { return exact.FromMirror(
 
 // KeyringNameMirror is the form in which pkix.Name is sent.
 type KeyringNameMirror struct {
-	_                  struct{}                             `mirrors:"crypto/x509/pkix.Name"`
+	_                  struct{}                             `mirrors:"crypto/x509/pkix.Name" mpreg:"standard"`
 	Country            []string                             `json:"Country"`
 	Organization       []string                             `json:"Organization"`
 	OrganizationalUnit []string                             `json:"OrganizationalUnit"`
@@ -320,7 +320,7 @@ func (m *KeyringNameMirror) CopyTo(v *pkix.Name) error { return exact.FromMirror
 
 // KeyringPolicyMappingMirror is the form in which x509.PolicyMapping is sent.
 type KeyringPolicyMappingMirror struct {
-	_                   struct{} `mirrors:"crypto/x509.PolicyMapping"`
+	_                   struct{} `mirrors:"crypto/x509.PolicyMapping" mpreg:"standard"`
 	IssuerDomainPolicy  x509.OID `json:"IssuerDomainPolicy"`
 	SubjectDomainPolicy x509.OID `json:"SubjectDomainPolicy"`
 }
