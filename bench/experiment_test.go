@@ -24,6 +24,11 @@ func TestExperiments(t *testing.T) {
 	for _, c := range []contender{mpregCBORService, mpregJSONService, grpcDefaultService, grpcTunedService, mpregStubs, gatewayStubs} {
 		t.Run(c.name, func(t *testing.T) { testExperiments(t, c, tasks...) })
 	}
+	for _, c := range []contender{mpregShop(false), grpcShop(false)} {
+		t.Run("shop on "+c.name, func(t *testing.T) {
+			testExperiments(t, c, task{Operation: downloadExperiment, Items: 100}, task{Operation: uploadExperiment, Items: 100})
+		})
+	}
 	for _, c := range []contender{mpregTransit, grpcTransit} {
 		t.Run("application on "+c.name, func(t *testing.T) { testExperiments(t, c, task{Operation: pageExperiment, Callers: 8}) })
 	}

@@ -26,7 +26,8 @@ func TestMain(m *testing.M) {
 // TestTables runs every section briefly, with little data. It checks that they work, not
 // their speed. TestContenders and TestExperiments cover the rows that are omitted here.
 func TestTables(t *testing.T) {
-	chosen, err := choose(`^application/1 caller|^stubs/gateway, 14|^defaults/(1,536|90|one)|^production/|` +
+	chosen, err := choose(`^exact/(get an order, TLS|1 caller, stream up)|` +
+		`^application/1 caller|^stubs/gateway, 14|^defaults/(1,536|90|one)|^production/|` +
 		`^secured/secured relayed vs net|^graph/chain of 3:|^payload/2 kB struct, CBOR|^transport/in process|` +
 		`^upload/(mpreg|grpc-go, 32 KiB)$|` +
 		`^streams/down, CBOR|^lan/up|^wan/16 MiB between nodes, 30 ms|^congestion/burst|^idle/|^replicas/(4 replicas, 100|service down)|` +

@@ -44,15 +44,23 @@ func (p production) grpc(name string) contender {
 	return serviceContender(name, p.dialGRPC, slices.Repeat([]server{serve}, 2)...)
 }
 
-// grpcOptions returns those for TLS and traces.
-func (p production) grpcOptions(spans recorder) (grpcOptions, error) {
+// grpcTLS returns the options for TLS at both ends.
+func grpcTLS() (grpcOptions, error) {
 	config, err := tlsConfig()
 	if err != nil {
 		return grpcOptions{}, err
 	}
-	o := grpcOptions{
+	return grpcOptions{
 		server: []grpc.ServerOption{grpc.Creds(credentials.NewTLS(config))},
 		client: []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(config))},
+	}, nil
+}
+
+// grpcOptions returns those for TLS and traces.
+func (p production) grpcOptions(spans recorder) (grpcOptions, error) {
+	o, err := grpcTLS()
+	if err != nil {
+		return grpcOptions{}, err
 	}
 	if p.traces {
 		sampler := sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.TraceIDRatioBased(0.01)))

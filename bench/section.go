@@ -70,7 +70,7 @@ func (s settings) of(one section) settings {
 
 // sections lists the sections in the order in which they run.
 var sections = []section{
-	applicationSection, stubsSection, replicasSection, defaultsSection, productionSection,
+	exactSection, applicationSection, stubsSection, replicasSection, defaultsSection, productionSection,
 	securedSection, graphSection, payloadSection, transportSection, uploadSection,
 	streamsSection, lanSection, wanSection, congestionSection, idleSection,
 	peersSection, echoSection, timeSection, largeSection, optionSection, overloadSection, rejectionSection, slowSection,
