@@ -24,7 +24,7 @@ func (mode decodeMode) unwrap(dst any) (any, decodeMode) {
 // checkForm returns an error if the unknown keys of the object it hold the fields of the struct that names has matched.
 func (d *decoder) checkForm(names *fieldMatcher, it *item, matched int) error {
 	t := names.target
-	mirror := mirrorhook.Of(t.typ)
+	mirror := mirrorhook.Of(t.sentType())
 	if d.mode == modeLenient || mirror == nil && d.mode&modeFromExact == 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (d *decoder) hasField(t *target, it *item) bool {
 // embeddedFor returns the embedded struct of t for which an unknown key may stand in the other form, or "". It returns its key in a
 // mirror, and otherwise its name.
 func (d *decoder) embeddedFor(t *target, key []byte) string {
-	if mirror := mirrorhook.Of(t.typ); mirror != nil {
+	if mirror := mirrorhook.Of(t.sentType()); mirror != nil {
 		return mirror.Embedded[string(bytes.ToLower(key))]
 	}
 	for i := 0; d.mode&modeFromExact != 0 && i < len(t.fields); i++ {

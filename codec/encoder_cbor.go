@@ -70,6 +70,8 @@ func appendCBORTime(dst []byte, t time.Time) ([]byte, error) {
 	if year := t.Year(); year < 0 || year > 9999 {
 		return dst, fmt.Errorf("year %d is out of range: RFC 3339 allows 0 to 9999", year)
 	}
-	var text [len(time.RFC3339Nano)]byte
-	return appendCBORContent(cborhead.Append(dst, cborhead.Tag, tagTimeText), cborhead.Text, t.AppendFormat(text[:0], time.RFC3339Nano)), nil
+	var scratch [len(time.RFC3339Nano)]byte
+	text := t.AppendFormat(scratch[:0], time.RFC3339Nano)
+	// appendCBORContent would move scratch to the heap.
+	return append(cborhead.Append(append(dst, cborhead.Tag|tagTimeText), cborhead.Text, uint64(len(text))), text...), nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/cborhead"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/marshaler"
 )
 
@@ -21,6 +22,12 @@ func (e encoder) marshaledJSON(dst []byte, s *source, v reflect.Value, depthLeft
 		return dst, err
 	}
 	if e.inCBOR {
+		if n := len(text); n >= 2 && text[0] == '"' && text[n-1] == '"' && isPlainText(text[1:n-1]) { // such as most decimals
+			return appendCBORContent(dst, cborhead.Text, text[1:n-1]), nil
+		}
+		if s.onlyPlainString && string(text) != "null" {
+			return dst, mirrorhook.ErrNeedsMirror
+		}
 		out, err := e.encoded(dst, Raw(JSON{}, text), depthLeft)
 		if err != nil {
 			return dst, err
@@ -32,6 +39,16 @@ func (e encoder) marshaledJSON(dst []byte, s *source, v reflect.Value, depthLeft
 		return dst, &json.MarshalerError{Type: v.Type(), Err: err}
 	}
 	return out.Bytes(), nil
+}
+
+// isPlainText reports whether no JSON encoder would escape a byte of text.
+func isPlainText(text []byte) bool {
+	for _, c := range text {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+			return false
+		}
+	}
+	return true
 }
 
 // appendMarshaledCBOR appends what the MarshalCBOR method of v writes.

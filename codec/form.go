@@ -36,6 +36,7 @@ const (
 	formTag     // cbor.Tag; CBOR only
 	formMessage // a protobuf message with a layout; typed path only
 	formEnum    // an enum within such a message
+	formViewed  // a part of a view that must be checked before encoding, or converted after decoding
 )
 
 // methodForm returns the form of a type that is encoded or decoded with m.

@@ -26,7 +26,6 @@ const declined = -1
 // decodeTyped decodes all of data, as e would write it, into the variable that dst points to, and reports whether it could. If not, the
 // parts of the variable that it has changed hold values from the data.
 func decodeTyped(data []byte, dst any, e encoder, mode decodeMode) bool {
-	inCBOR := e.inCBOR
 	p := reflect.ValueOf(dst)
 	if p.Kind() != reflect.Pointer || p.IsNil() {
 		return false
@@ -42,9 +41,14 @@ func decodeTyped(data []byte, dst any, e encoder, mode decodeMode) bool {
 	case *any, *[]any, *map[string]any, *Value:
 		return false // these need no reflection
 	default:
-		t = targetsOf(inCBOR).of(p.Type().Elem())
+		t = targetsOf(e.inCBOR).of(p.Type().Elem())
 	}
-	v := p.Elem()
+	return decodeTarget(data, t, p.Elem(), e, mode)
+}
+
+// decodeTarget is decodeTyped for the variable v, which has the type of t.
+func decodeTarget(data []byte, t *target, v reflect.Value, e encoder, mode decodeMode) bool {
+	inCBOR := e.inCBOR
 	// An unmarshal method may add to its receiver, so a second attempt needs the variable as it was.
 	cannotRestart := t.callsMethods && !v.IsZero()
 	if t.typedForm == formNone || cannotRestart {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
@@ -35,6 +36,9 @@ func (v Value) DecodeArgument(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
+	}
+	if viewed, ok := dst.(*mirrorhook.Viewed); ok {
+		return v.decodeViewed(viewed, mode)
 	}
 	if !isJSONBased(v.codec) && !isCBORBased(v.codec) {
 		return v.decodeCustomArgument(dst)
@@ -85,6 +89,9 @@ func (v Value) DecodeResult(dst any) error {
 	if p, ok := dst.(*Value); ok && p != nil {
 		*p = v
 		return nil
+	}
+	if viewed, ok := dst.(*mirrorhook.Viewed); ok {
+		return v.decodeViewed(viewed, mode)
 	}
 	return v.decode(dst, mode)
 }

@@ -51,6 +51,7 @@ const ShopWatch mpreg.Def[func(ctx context.Context, n int) func(yield func(ShopC
 func init() {
 	exact.Declare(ShopArchive, ShopClient.Archive)
 	exact.Declare(ShopFeed, ShopClient.Feed)
+	exact.DeclareItem[Cart]()
 	exact.Declare(ShopGet, ShopClient.Get)
 	exact.Declare(ShopGetDecimal, ShopClient.GetDecimal)
 	exact.Declare(ShopList, ShopClient.List)
@@ -60,6 +61,7 @@ func init() {
 	exact.Declare(ShopSave, ShopClient.Save)
 	exact.Declare(ShopSaveAll, ShopClient.SaveAll)
 	exact.Declare(ShopWatch, ShopClient.Watch)
+	exact.DeclareItem[Cart]()
 }
 
 // RegisterShop registers the methods of impl with the given locs. For options, use [ShopRegistrar].

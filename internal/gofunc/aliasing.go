@@ -6,6 +6,8 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/mirror"
 	"github.com/mpreg/mpreg/internal/typemap"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -21,7 +23,7 @@ func ExposesAddress(t reflect.Type) bool {
 		}
 		seen[t] = true
 		switch {
-		case reflect.PointerTo(t).NumMethod() > t.NumMethod():
+		case reflect.PointerTo(t).NumMethod() > t.NumMethod() && mirror.Origin(t) == "": // the methods of a mirror only convert it
 			return true
 		case t.Kind() == reflect.Array:
 			return exposes(t.Elem())
@@ -37,6 +39,15 @@ func ExposesAddress(t reflect.Type) bool {
 	return exposes(t)
 }
 
+// Renew returns a zero variable in place of v, which is v itself unless application code may know its address.
+func Renew(v reflect.Value, exposed bool) reflect.Value {
+	if exposed {
+		return reflect.New(v.Type()).Elem()
+	}
+	v.SetZero()
+	return v
+}
+
 // privateTargets caches the types for DecodesPrivately.
 var privateTargets typemap.Map[bool]
 
@@ -46,7 +57,7 @@ func DecodesPrivately(v codec.Value, dst any) bool {
 	if !wire.IsBuiltin(v.Codec()) && !wire.IsPacked(v) {
 		return false
 	}
-	t := reflect.TypeOf(dst)
+	t := SentType(dst)
 	private, ok := privateTargets.Load(t)
 	if !ok {
 		private = !mayKeepInput(t)
@@ -56,7 +67,7 @@ func DecodesPrivately(v codec.Value, dst any) bool {
 }
 
 // mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
-// or through a method such as UnmarshalJSON. To be safe, any method counts.
+// or through a method such as UnmarshalJSON. UnmarshalText gets a copy.
 func mayKeepInput(t reflect.Type) bool {
 	message := t
 	for range 2 { // a parameter, or a pointer to a result
@@ -67,6 +78,9 @@ func mayKeepInput(t reflect.Type) bool {
 	if protohook.KindOf(message) == protohook.Adapted { // decoding copies, and calls no JSON or text methods
 		return false
 	}
-	hasMethods := func(t reflect.Type) bool { return reflect.PointerTo(t).NumMethod() > 0 }
-	return containsType(t, hasMethods, reflect.TypeFor[time.Time](), reflect.TypeFor[time.Duration]())
+	seesInput := func(t reflect.Type) bool {
+		m := marshaler.Of(t)
+		return t == valueType || codec.HasOwnForm(t) || m.Decode.IsJSON() || m.DecodeCBOR == marshaler.CBOR
+	}
+	return containsType(t, seesInput, reflect.TypeFor[time.Time]())
 }

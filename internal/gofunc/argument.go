@@ -40,8 +40,8 @@ func (f *Func) decode(fr *frame, args []codec.Value, kwargs map[string]codec.Val
 		return err
 	}
 	for i, arg := range args {
-		if f.takesInputAt(i) {
-			continue // see openInput
+		if f.takesInputAt(i) || f.decodeDirectly(fr, i, arg) { // see openInput
+			continue
 		}
 		if err := f.decodeArgument(fr, i, arg); err != nil {
 			return argumentError(i, f.params[i], err)

@@ -49,13 +49,22 @@ func (f *Func) newArrayMeter(caller Caller) arrayMeter {
 // decode is [codec.Value.DecodeArgument].
 func (m *arrayMeter) decode(v codec.Value, dst any) error {
 	_, staysEncoded := dst.(*codec.Value)
-	if m.budget != nil && wire.IsCBORBased(v.Codec()) && !staysEncoded && cborext.ExpandedSize(v.Bytes()) > 0 {
+	if !staysEncoded && m.charges(v) {
 		dst = &cborext.Metered{Dst: dst, Reserve: m.reserve}
 	}
 	if m.fromExact {
 		dst = mirrorhook.FromExact{Dst: dst}
 	}
 	return v.DecodeArgument(dst)
+}
+
+func (m *arrayMeter) charges(v codec.Value) bool {
+	return m.budget != nil && wire.IsCBORBased(v.Codec()) && cborext.ExpandedSize(v.Bytes()) > 0
+}
+
+// decodeViewed reports whether v needs no charge, and could be decoded through a view.
+func (m *arrayMeter) decodeViewed(v codec.Value, dst *mirrorhook.Viewed) bool {
+	return !m.charges(v) && m.decode(v, dst) == nil
 }
 
 func (m *arrayMeter) reserve(size int64) error {

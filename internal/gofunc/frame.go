@@ -3,6 +3,9 @@ package gofunc
 import (
 	"context"
 	"reflect"
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 )
 
 // frame holds the arguments of one call. Frames are pooled, yet a function may retain its
@@ -14,6 +17,7 @@ type frame struct {
 	params []reflect.Value // args without the context
 	ctx    *context.Context
 	arrays arrayMeter
+	method *MirroredCall // nil unless the function is a [Mirrored]
 }
 
 func (f *Func) newFrame() *frame {
@@ -32,6 +36,9 @@ func (f *Func) newFrame() *frame {
 		fr.ptrs = append(fr.ptrs, ptr.Interface())
 	}
 	fr.params = fr.args[len(fr.args)-len(f.params):]
+	if f.method != nil {
+		fr.method = f.newMirroredCall(fr)
+	}
 	return fr
 }
 
@@ -43,6 +50,12 @@ func (f *Func) release(fr *frame) {
 	}
 	for _, arg := range fr.args {
 		arg.SetZero()
+	}
+	if fr.method != nil {
+		for i := range f.params {
+			f.resetArgument(fr.method, i, slices.Contains(f.exposed, i))
+		}
+		fr.method.viewed = mirrorhook.Viewed{}
 	}
 	fr.arrays.release()
 	fr.arrays.budget = nil

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/typemap"
 )
 
 // A call through package reflect costs as much as encoding a small item, so iterators of common types avoid it.
@@ -19,17 +20,22 @@ type adapter interface {
 }
 
 // adapters holds the adapters by item type.
-var adapters = map[reflect.Type]adapter{
-	reflect.TypeFor[string]():          adapterFor[string]{},
-	reflect.TypeFor[[]byte]():          adapterFor[[]byte]{},
-	reflect.TypeFor[int]():             adapterFor[int]{},
-	reflect.TypeFor[int64]():           adapterFor[int64]{},
-	reflect.TypeFor[float64]():         adapterFor[float64]{},
-	reflect.TypeFor[any]():             adapterFor[any]{},
-	reflect.TypeFor[map[string]any]():  adapterFor[map[string]any]{},
-	reflect.TypeFor[json.RawMessage](): adapterFor[json.RawMessage]{},
-	reflect.TypeFor[codec.Value]():     adapterFor[codec.Value]{},
+var adapters typemap.Map[adapter]
+
+func init() { //nolint:gochecknoinits // a typemap has no literal
+	Adapt[string]()
+	Adapt[[]byte]()
+	Adapt[int]()
+	Adapt[int64]()
+	Adapt[float64]()
+	Adapt[any]()
+	Adapt[map[string]any]()
+	Adapt[json.RawMessage]()
+	Adapt[codec.Value]()
 }
+
+// Adapt makes the iterators of T avoid reflective calls.
+func Adapt[T any]() { adapters.Add(reflect.TypeFor[T](), adapterFor[T]{}) }
 
 type adapterFor[T any] struct{}
 
@@ -69,14 +75,14 @@ var (
 	wantNoMore = []reflect.Value{reflect.ValueOf(false)}
 )
 
-// rangeOver runs seq, which has the shape of an iter.Seq2[T, error] or an iter.Seq[T]. A nil one is empty. Unlike a
+// RangeOver runs seq, which has the shape of an iter.Seq2[T, error] or an iter.Seq[T]. A nil one is empty. Unlike a
 // range statement, it leaves an iterator that misuses yield to the caller.
-func rangeOver(seq reflect.Value, yield func(item any, err error) bool) {
+func RangeOver(seq reflect.Value, yield func(item any, err error) bool) {
 	if seq.IsNil() {
 		return
 	}
 	yieldType := seq.Type().In(0)
-	if a := adapters[yieldType.In(0)]; a != nil && a.rangeOver(seq, yield) {
+	if a, ok := adapters.Load(yieldType.In(0)); ok && a.rangeOver(seq, yield) {
 		return
 	}
 	seq.Call([]reflect.Value{reflect.MakeFunc(yieldType, func(args []reflect.Value) []reflect.Value {
@@ -91,10 +97,10 @@ func rangeOver(seq reflect.Value, yield func(item any, err error) bool) {
 	})})
 }
 
-// newIterator returns an iterator that yields the values of items. It is assignable to t, which has the shape
+// NewIterator returns an iterator that yields the values of items. It is assignable to t, which has the shape
 // of an iter.Seq2[T, error].
-func newIterator(t reflect.Type, items iter.Seq2[reflect.Value, error]) reflect.Value {
-	if a := adapters[t.In(0).In(0)]; a != nil {
+func NewIterator(t reflect.Type, items iter.Seq2[reflect.Value, error]) reflect.Value {
+	if a, ok := adapters.Load(t.In(0).In(0)); ok {
 		if seq := a.newIterator(items); seq.Type().AssignableTo(t) {
 			return seq
 		}

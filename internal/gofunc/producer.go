@@ -9,6 +9,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/poison"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -17,8 +18,11 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/chunk"
 )
 
-// IsIterator reports whether an argument is an iter.Seq2[T, error] or an iter.Seq[T].
+// IsIterator reports whether an argument is an iter.Seq2[T, error] or an iter.Seq[T], or a view of one.
 func IsIterator(arg any) bool {
+	if viewed, ok := arg.(*mirrorhook.Viewed); ok {
+		return viewed.Value.Kind() == reflect.Func
+	}
 	t := reflect.TypeOf(arg)
 	if t == nil || t.Kind() != reflect.Func {
 		return false
@@ -32,7 +36,7 @@ func IsIterator(arg any) bool {
 // A Producer is the [wire.Source] of a caller's iterator. The iterator is application code that may block,
 // so it runs on a goroutine of its own, from Push or the first Next until it returns.
 type Producer struct {
-	seq    any
+	seq    reflect.Value
 	codec  codec.Codec
 	caller context.Context // the context that was passed to the call
 
@@ -48,9 +52,10 @@ type Producer struct {
 	last    chunk.Item    // returned by Next
 	stopped chan struct{} // closed by Stop
 
-	yielding semaphore        // serializes yield, which an iterator may call from several goroutines
-	buf      []byte           // guarded by yielding
-	encoder  outgoing.Encoder // guarded by yielding
+	yielding semaphore         // serializes yield, which an iterator may call from several goroutines
+	buf      []byte            // guarded by yielding
+	encoder  outgoing.Encoder  // guarded by yielding
+	viewed   mirrorhook.Viewed // guarded by yielding; its View is nil unless the items have one
 
 	err atomic.Pointer[rpcerr.Error] // why the iterator failed
 }
@@ -58,11 +63,15 @@ type Producer struct {
 // NewProducer returns the producer for the iterator seq of a call with the context ctx. The caller must
 // stop it when the call has ended.
 func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
-	return &Producer{
-		seq: seq, codec: c, caller: ctx,
+	p := &Producer{
+		seq: reflect.ValueOf(seq), codec: c, caller: ctx,
 		sending: newSemaphore(), yielding: newSemaphore(),
 		stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
+	if viewed, ok := seq.(*mirrorhook.Viewed); ok {
+		p.seq, p.viewed.View = reflect.ValueOf(viewed.Value.Interface()), viewed.View.Elem
+	}
+	return p
 }
 
 // Push implements [wire.Pusher].
@@ -159,7 +168,7 @@ func (p *Producer) run() {
 		}
 		close(p.ended)
 	}()
-	rangeOver(reflect.ValueOf(p.seq), p.yield)
+	RangeOver(p.seq, p.yield)
 	returned = true
 	// Many iterators stop silently on cancellation. A truncated stream must not look complete.
 	if err := p.caller.Err(); err == context.DeadlineExceeded {
@@ -199,7 +208,26 @@ func (p *Producer) yield(item any, err error) bool {
 // encode encodes an item. Bytes travel in CBOR rather than JSON, where base64 would double their cost.
 // So do strings, so that an io.Reader can tell them from the base64 of a JSON caller.
 func (p *Producer) encode(item any) (_ chunk.Item, err error) {
+	returned := false
+	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
+	encoded, err := p.encodeItem(item)
+	returned = true
+	return encoded, err
+}
+
+func (p *Producer) encodeItem(item any) (_ chunk.Item, err error) {
 	c := p.codec
+	if view := p.viewed.View; view != nil {
+		p.viewed.Value = valueOf(item, view.Original)
+		if buf, v, ok := outgoing.AppendDirect(p.buf[:0], c, &p.viewed); ok {
+			p.keep(buf)
+			return chunk.Item{Value: v}, nil
+		}
+		if item, err = view.MirrorOf(p.viewed.Value); err != nil {
+			p.fail(rpcerr.Canceled, "input stream failed: %w", err) // as if the iterator had yielded it
+			return chunk.Item{}, err
+		}
+	}
 	if wire.IsBuiltin(c) {
 		if data, isBytes := item.([]byte); isBytes && data != nil {
 			return p.encodeBytes(data), nil
@@ -208,10 +236,7 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 			c = codec.CBOR{}
 		}
 	}
-	returned := false
-	defer recoverPanic(&returned, &err) // the iterator might swallow a marshaler's panic, and so drop the item
 	buf, v, err := p.encoder.Append(p.buf[:0], c, item, outgoing.Final)
-	returned = true
 	p.keep(buf)
 	if _, encoded := item.(codec.Value); encoded && !p.reuse { // the iterator may reuse its bytes
 		v = codec.Raw(v.Codec(), bulk.Clone(v.Bytes()))

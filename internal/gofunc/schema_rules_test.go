@@ -18,6 +18,8 @@ type silentCaller struct{ gofunc.Caller }
 
 func (silentCaller) FromExact() bool { return false }
 
+func (silentCaller) TakesPatch() bool { return false }
+
 func (silentCaller) Started() {}
 
 // verdicts returns a function that reports whether the node and the schema accept text for a field.

@@ -2,7 +2,6 @@ package mirror_test
 
 import (
 	"errors"
-	"iter"
 	"net/url"
 	"reflect"
 	"strconv"
@@ -172,24 +171,5 @@ func TestErrorNamesOnlyTheInnermostField(t *testing.T) {
 	last.Next = []*node{first}
 	if _, err := toMirror[*nodeMirror](t, first); err == nil || strings.Count(err.Error(), "field Next") != 1 {
 		t.Errorf("got %v, want an error that names one field", err)
-	}
-}
-
-func TestItemThatCannotBeSentEndsTheStream(t *testing.T) {
-	type stream = iter.Seq2[[]any, error]
-	items, err := toMirror[stream, stream](t, func(yield func([]any, error) bool) {
-		_ = yield([]any{"half", 1}, nil) && yield([]any{"later"}, nil)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	count := 0
-	for item, err := range items {
-		if count++; item != nil || err == nil {
-			t.Errorf("got %v and %v, want only an error", item, err)
-		}
-	}
-	if count != 1 {
-		t.Errorf("got %d items, want 1", count)
 	}
 }

@@ -32,10 +32,16 @@ func (d *differ) compareSlice(p *Plan, v, m reflect.Value, isNew bool) {
 	} else {
 		d.compareElements(p, v, m)
 	}
-	if !isNew && d.overwrites == overwrites { // the method has at most filled in zero values, which moves nothing
+	if d.failed || !isNew && d.overwrites == overwrites { // the method has at most filled in zero values, which moves nothing
 		return
 	}
 	marks := d.elementMarks(p, firstMark, m.Len())
+	if !isNew && d.hasOnlyEdits(p.elem, v, m, marks) {
+		return
+	}
+	if d.failed = d.patching; d.failed {
+		return
+	}
 	before, after := d.oldIdentities(p, m, marks), newIdentities(p, v)
 	origins := findOrigins(before, after)
 	if !isNew {
@@ -58,6 +64,37 @@ func (d *differ) compareSlice(p *Plan, v, m reflect.Value, isNew bool) {
 			d.descend(at, p.elem, v.Index(i), m.Index(origin))
 		}
 	}
+}
+
+// hasOnlyEdits is a quick test that spares most edits of a slice the search for moves. If it is true, that would find none.
+func (d *differ) hasOnlyEdits(elem *Plan, v, m reflect.Value, marks []int) bool {
+	for i := range v.Len() {
+		switch {
+		case elem.form == pointerForm && targetOf(v.Index(i)) != d.marks[marks[i]].state:
+			return false
+		case elem.form == structForm && elem.hasOtherData(v.Index(i), m.Index(i)):
+			for former := range m.Len() {
+				if !elem.hasOtherData(v.Index(i), m.Index(former)) {
+					return false
+				}
+			}
+			return !v.Index(i).IsZero() // see hasNewContent
+		}
+	}
+	return elem.form == pointerForm
+}
+
+// hasOtherData reports whether v differs from the mirror m in a part that shares no memory.
+func (p *Plan) hasOtherData(v, m reflect.Value) bool {
+	if p.form == scalarForm || p.form == encodedForm && !p.shared {
+		return !p.isUnchanged(v, m)
+	}
+	for i := range p.fields {
+		if f := &p.fields[i]; f.plan.hasOtherData(v.Field(f.index), m.Field(f.mirrorIndex)) {
+			return true
+		}
+	}
+	return false
 }
 
 // elementMarks returns the index of the mark of each of n former elements, or nil unless they are pointers.

@@ -53,10 +53,20 @@ func (p *Plan) At(path []string) (part *Plan, inMirror []string) {
 
 const boxKey = "value"
 
+// fieldWithKey returns the field that has a key in the mirror, or nil.
+func (p *Plan) fieldWithKey(key string) *field {
+	for i := range p.fields {
+		if p.fields[i].key == key {
+			return &p.fields[i]
+		}
+	}
+	return nil
+}
+
 // fieldAt is [Plan.At] for one key of a struct.
 func (p *Plan) fieldAt(key string) (part *Plan, inMirror []string) {
-	if i := slices.IndexFunc(p.fields, func(f field) bool { return f.key == key }); i >= 0 {
-		return p.fields[i].plan, []string{key}
+	if f := p.fieldWithKey(key); f != nil {
+		return f.plan, []string{key}
 	}
 	public := codec.Fields(p.original)
 	found := slices.IndexFunc(public, func(f codec.Field) bool { return f.Key == key })

@@ -9,11 +9,14 @@ package mirror
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/marshaler"
 )
@@ -55,6 +58,9 @@ type Plan struct {
 
 	// verified is set if a value is decoded again before it is sent; see [Plan.verify].
 	verified bool
+
+	view      mirrorhook.View
+	needsView bool
 }
 
 // A field is a field of a struct that has a counterpart in the mirror.
@@ -84,11 +90,23 @@ func PlanFor(original, mirror reflect.Type) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	buildViews(slices.Collect(maps.Values(known))...)
 	for _, part := range known {
 		part.publish()
 	}
 	plans.Store(key, p)
 	return p, nil
+}
+
+// IsShared reports whether a method can change its caller's value through an argument of the type.
+func (p *Plan) IsShared() bool { return p.shared }
+
+// Item returns the plan of the items if p is that of a stream, and otherwise p.
+func (p *Plan) Item() *Plan {
+	if p != nil && p.form == streamForm {
+		return p.elem
+	}
+	return p
 }
 
 // Original returns the type that is mirrored.

@@ -1,16 +1,27 @@
 package mirror
 
-import "reflect"
+import (
+	"reflect"
+	"sync"
+)
 
 // A Watch finds the changes that a method makes to an argument. It compares the argument with the mirror that it was made from.
 type Watch struct {
 	plan          *Plan
 	value, mirror reflect.Value
 
+	memory *watchMemory
+}
+
+// watchMemory is the part of a Watch that is pooled.
+type watchMemory struct {
 	// marks record what the mirror cannot: which memory the argument referred to. There is one for each pointer, slice and
 	// map, and for each shared value that may encode itself, in the order of a depth-first traversal.
-	marks []mark
+	marks  []mark
+	differ differ
 }
+
+var watchMemories = sync.Pool{New: func() any { return new(watchMemory) }}
 
 // A mark records the earlier state of a part of an argument.
 type mark struct {
@@ -32,18 +43,37 @@ func (p *Plan) Watch(dst, m reflect.Value) (Watch, error) {
 	if err := p.convert(dst, m, conversion{unshared: true}); err != nil {
 		return Watch{}, err
 	}
-	const usualMarks = 8
-	w := Watch{plan: p, value: dst, mirror: m, marks: make([]mark, 0, usualMarks)}
+	w := Watch{plan: p, value: dst, mirror: m}
+	w.memory, _ = watchMemories.Get().(*watchMemory)
 	w.record(p, dst)
 	return w, nil
 }
 
+// Stop ends the watch, which may be zero, and recycles its memory.
+func (w *Watch) Stop() {
+	const maxPooledMarks = 1 << 10
+	if m := w.memory; m != nil && cap(m.marks) <= maxPooledMarks {
+		steps := m.differ.steps[:cap(m.differ.steps)]
+		clear(m.marks)
+		clear(steps)
+		*m = watchMemory{marks: m.marks[:0], differ: differ{steps: steps}}
+		watchMemories.Put(m)
+	}
+	*w = Watch{}
+}
+
 // AppendChanges appends the paths of the changes so far, each with the given first step.
 func (w *Watch) AppendChanges(paths []Path, first string) []Path {
-	const usualDepth = 8
-	d := differ{marks: w.marks, paths: paths, steps: make([]step, 0, usualDepth)}
-	d.descend(step{name: first}, w.plan, w.value, w.mirror)
-	return d.paths
+	return w.compare(differ{paths: paths}, first).paths
+}
+
+// compare runs a differ that starts as d, and returns it.
+func (w *Watch) compare(d differ, first string) *differ {
+	m := w.memory
+	d.marks, d.steps = m.marks, m.differ.steps[:0]
+	m.differ = d
+	m.differ.descend(step{name: first}, w.plan, w.value, w.mirror)
+	return &m.differ
 }
 
 // record appends the marks of v.
@@ -61,10 +91,10 @@ func (w *Watch) record(p *Plan, v reflect.Value) {
 			w.record(container, v.Elem())
 		}
 	default:
-		i := len(w.marks)
-		w.marks = append(w.marks, mark{})
+		i := len(w.memory.marks)
+		w.memory.marks = append(w.memory.marks, mark{})
 		state := w.recordContent(p, v)
-		w.marks[i] = mark{state: state, end: len(w.marks)}
+		w.memory.marks[i] = mark{state: state, end: len(w.memory.marks)}
 	}
 }
 
@@ -122,7 +152,7 @@ func (w *Watch) recordEntries(p *Plan, v reflect.Value) *mapState {
 	if p.elem.shared {
 		state.marks = make(map[any]int, v.Len())
 		for key, elem := range v.Seq2() {
-			state.marks[key.Interface()] = len(w.marks)
+			state.marks[key.Interface()] = len(w.memory.marks)
 			w.record(p.elem, elem)
 		}
 	}

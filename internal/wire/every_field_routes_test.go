@@ -43,7 +43,8 @@ var notSent = []exception{
 		"JSON request",
 		`Command.Sharded Request.Hops Request.Caller Request.Via Request.Coordinator Request.LeaseThreshold Request.LeaseTTL
 		Request.MayHaveRun Request.CallerKey Request.KeyHash Request.Movable Request.AuthorizedLocs Request.RequestedLocs
-		Request.VisibleLocs Request.Chain Request.FollowerLocs Request.Splices Request.Fetch Request.FromExact`,
+		Request.VisibleLocs Request.Chain Request.FollowerLocs Request.Splices Request.Fetch Request.FromExact
+		Request.TakesPatch`,
 		"only nodes send them, and they use frames",
 	},
 	{"JSON response", "Response.Chain", "only nodes send chains, and they use frames"},

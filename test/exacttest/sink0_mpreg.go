@@ -29,6 +29,7 @@ const Sink0Unpack mpreg.Def[func(ctx context.Context, pack Sink0PackLevelMirror)
 
 func init() {
 	exact.Declare(Sink0Drain, Sink0Client.Drain)
+	exact.DeclareItem[Level]()
 	exact.Declare(Sink0Edit, Sink0Client.Edit)
 	exact.Declare(Sink0Merge, Sink0Client.Merge)
 	exact.Declare(Sink0Pack, Sink0Client.Pack)

@@ -29,6 +29,7 @@ const Sink10Unpack mpreg.Def[func(ctx context.Context, pack Sink10PackStruct82Mi
 
 func init() {
 	exact.Declare(Sink10Drain, Sink10Client.Drain)
+	exact.DeclareItem[Struct82]()
 	exact.Declare(Sink10Edit, Sink10Client.Edit)
 	exact.Declare(Sink10Merge, Sink10Client.Merge)
 	exact.Declare(Sink10Pack, Sink10Client.Pack)

@@ -29,6 +29,7 @@ const Sink11Unpack mpreg.Def[func(ctx context.Context, pack Sink11PackFloat64Mir
 
 func init() {
 	exact.Declare(Sink11Drain, Sink11Client.Drain)
+	exact.DeclareItem[float64]()
 	exact.Declare(Sink11Edit, Sink11Client.Edit)
 	exact.Declare(Sink11Merge, Sink11Client.Merge)
 	exact.Declare(Sink11Pack, Sink11Client.Pack)

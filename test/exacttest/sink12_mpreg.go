@@ -29,6 +29,7 @@ const Sink12Unpack mpreg.Def[func(ctx context.Context, pack Sink12PackStruct117M
 
 func init() {
 	exact.Declare(Sink12Drain, Sink12Client.Drain)
+	exact.DeclareItem[Struct117]()
 	exact.Declare(Sink12Edit, Sink12Client.Edit)
 	exact.Declare(Sink12Merge, Sink12Client.Merge)
 	exact.Declare(Sink12Pack, Sink12Client.Pack)

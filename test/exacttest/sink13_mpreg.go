@@ -29,6 +29,7 @@ const Sink13Unpack mpreg.Def[func(ctx context.Context, pack Sink13PackStruct127M
 
 func init() {
 	exact.Declare(Sink13Drain, Sink13Client.Drain)
+	exact.DeclareItem[Struct127]()
 	exact.Declare(Sink13Edit, Sink13Client.Edit)
 	exact.Declare(Sink13Merge, Sink13Client.Merge)
 	exact.Declare(Sink13Pack, Sink13Client.Pack)

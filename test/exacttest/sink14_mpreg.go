@@ -29,6 +29,7 @@ const Sink14Unpack mpreg.Def[func(ctx context.Context, pack Sink14PackStruct147M
 
 func init() {
 	exact.Declare(Sink14Drain, Sink14Client.Drain)
+	exact.DeclareItem[Struct147]()
 	exact.Declare(Sink14Edit, Sink14Client.Edit)
 	exact.Declare(Sink14Merge, Sink14Client.Merge)
 	exact.Declare(Sink14Pack, Sink14Client.Pack)

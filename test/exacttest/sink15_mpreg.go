@@ -29,6 +29,7 @@ const Sink15Unpack mpreg.Def[func(ctx context.Context, pack Sink15PackStruct159M
 
 func init() {
 	exact.Declare(Sink15Drain, Sink15Client.Drain)
+	exact.DeclareItem[Struct159]()
 	exact.Declare(Sink15Edit, Sink15Client.Edit)
 	exact.Declare(Sink15Merge, Sink15Client.Merge)
 	exact.Declare(Sink15Pack, Sink15Client.Pack)

@@ -29,6 +29,7 @@ const Sink16Unpack mpreg.Def[func(ctx context.Context, pack Sink16PackStruct182M
 
 func init() {
 	exact.Declare(Sink16Drain, Sink16Client.Drain)
+	exact.DeclareItem[Struct182]()
 	exact.Declare(Sink16Edit, Sink16Client.Edit)
 	exact.Declare(Sink16Merge, Sink16Client.Merge)
 	exact.Declare(Sink16Pack, Sink16Client.Pack)

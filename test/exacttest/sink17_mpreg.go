@@ -29,6 +29,7 @@ const Sink17Unpack mpreg.Def[func(ctx context.Context, pack Sink17PackStruct188M
 
 func init() {
 	exact.Declare(Sink17Drain, Sink17Client.Drain)
+	exact.DeclareItem[*Struct188]()
 	exact.Declare(Sink17Edit, Sink17Client.Edit)
 	exact.Declare(Sink17Merge, Sink17Client.Merge)
 	exact.Declare(Sink17Pack, Sink17Client.Pack)

@@ -29,6 +29,7 @@ const Sink18Unpack mpreg.Def[func(ctx context.Context, pack Sink18PackStruct215M
 
 func init() {
 	exact.Declare(Sink18Drain, Sink18Client.Drain)
+	exact.DeclareItem[Struct215]()
 	exact.Declare(Sink18Edit, Sink18Client.Edit)
 	exact.Declare(Sink18Merge, Sink18Client.Merge)
 	exact.Declare(Sink18Pack, Sink18Client.Pack)

@@ -39,6 +39,7 @@ const Sink1Unpack mpreg.Def[func(ctx context.Context, pack Sink1PackSecretMirror
 
 func init() {
 	exact.Declare(Sink1Drain, Sink1Client.Drain)
+	exact.DeclareItem[*[]Secret]()
 	exact.Declare(Sink1Edit, Sink1Client.Edit)
 	exact.Declare(Sink1Merge, Sink1Client.Merge)
 	exact.Declare(Sink1Pack, Sink1Client.Pack)

@@ -29,6 +29,7 @@ const Sink2Unpack mpreg.Def[func(ctx context.Context, pack Sink2PackByteMirror) 
 
 func init() {
 	exact.Declare(Sink2Drain, Sink2Client.Drain)
+	exact.DeclareItem[[]byte]()
 	exact.Declare(Sink2Edit, Sink2Client.Edit)
 	exact.Declare(Sink2Merge, Sink2Client.Merge)
 	exact.Declare(Sink2Pack, Sink2Client.Pack)

@@ -29,6 +29,7 @@ const Sink3Unpack mpreg.Def[func(ctx context.Context, pack Sink3PackHeadTimeMirr
 
 func init() {
 	exact.Declare(Sink3Drain, Sink3Client.Drain)
+	exact.DeclareItem[*Head[Time]]()
 	exact.Declare(Sink3Edit, Sink3Client.Edit)
 	exact.Declare(Sink3Merge, Sink3Client.Merge)
 	exact.Declare(Sink3Pack, Sink3Client.Pack)

@@ -29,6 +29,7 @@ const Sink4Unpack mpreg.Def[func(ctx context.Context, pack Sink4PackMapIDUint64M
 
 func init() {
 	exact.Declare(Sink4Drain, Sink4Client.Drain)
+	exact.DeclareItem[map[ID]uint64]()
 	exact.Declare(Sink4Edit, Sink4Client.Edit)
 	exact.Declare(Sink4Merge, Sink4Client.Merge)
 	exact.Declare(Sink4Pack, Sink4Client.Pack)

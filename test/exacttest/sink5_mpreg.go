@@ -29,6 +29,7 @@ const Sink5Unpack mpreg.Def[func(ctx context.Context, pack Sink5PackAddrMirror) 
 
 func init() {
 	exact.Declare(Sink5Drain, Sink5Client.Drain)
+	exact.DeclareItem[Addr]()
 	exact.Declare(Sink5Edit, Sink5Client.Edit)
 	exact.Declare(Sink5Merge, Sink5Client.Merge)
 	exact.Declare(Sink5Pack, Sink5Client.Pack)

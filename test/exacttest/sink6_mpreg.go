@@ -29,6 +29,7 @@ const Sink6Unpack mpreg.Def[func(ctx context.Context, pack Sink6PackStruct17Mirr
 
 func init() {
 	exact.Declare(Sink6Drain, Sink6Client.Drain)
+	exact.DeclareItem[Struct17]()
 	exact.Declare(Sink6Edit, Sink6Client.Edit)
 	exact.Declare(Sink6Merge, Sink6Client.Merge)
 	exact.Declare(Sink6Pack, Sink6Client.Pack)

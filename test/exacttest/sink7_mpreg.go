@@ -29,6 +29,7 @@ const Sink7Unpack mpreg.Def[func(ctx context.Context, pack Sink7PackIDMirror) (S
 
 func init() {
 	exact.Declare(Sink7Drain, Sink7Client.Drain)
+	exact.DeclareItem[ID]()
 	exact.Declare(Sink7Edit, Sink7Client.Edit)
 	exact.Declare(Sink7Merge, Sink7Client.Merge)
 	exact.Declare(Sink7Pack, Sink7Client.Pack)

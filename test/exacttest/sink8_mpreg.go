@@ -29,6 +29,7 @@ const Sink8Unpack mpreg.Def[func(ctx context.Context, pack Sink8PackStruct48Mirr
 
 func init() {
 	exact.Declare(Sink8Drain, Sink8Client.Drain)
+	exact.DeclareItem[Struct48]()
 	exact.Declare(Sink8Edit, Sink8Client.Edit)
 	exact.Declare(Sink8Merge, Sink8Client.Merge)
 	exact.Declare(Sink8Pack, Sink8Client.Pack)

@@ -29,6 +29,7 @@ const Sink9Unpack mpreg.Def[func(ctx context.Context, pack Sink9Pack2LevelMirror
 
 func init() {
 	exact.Declare(Sink9Drain, Sink9Client.Drain)
+	exact.DeclareItem[[2][]*Level]()
 	exact.Declare(Sink9Edit, Sink9Client.Edit)
 	exact.Declare(Sink9Merge, Sink9Client.Merge)
 	exact.Declare(Sink9Pack, Sink9Client.Pack)

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source0List, Source0Client.List)
 	exact.Declare(Source0Make, Source0Client.Make)
 	exact.Declare(Source0Watch, Source0Client.Watch)
+	exact.DeclareItem[Level]()
 }
 
 // RegisterSource0 registers the methods of impl with the given locs. For options, use [Source0Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source10List, Source10Client.List)
 	exact.Declare(Source10Make, Source10Client.Make)
 	exact.Declare(Source10Watch, Source10Client.Watch)
+	exact.DeclareItem[Struct82]()
 }
 
 // RegisterSource10 registers the methods of impl with the given locs. For options, use [Source10Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source11List, Source11Client.List)
 	exact.Declare(Source11Make, Source11Client.Make)
 	exact.Declare(Source11Watch, Source11Client.Watch)
+	exact.DeclareItem[float64]()
 }
 
 // RegisterSource11 registers the methods of impl with the given locs. For options, use [Source11Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source12List, Source12Client.List)
 	exact.Declare(Source12Make, Source12Client.Make)
 	exact.Declare(Source12Watch, Source12Client.Watch)
+	exact.DeclareItem[Struct117]()
 }
 
 // RegisterSource12 registers the methods of impl with the given locs. For options, use [Source12Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source13List, Source13Client.List)
 	exact.Declare(Source13Make, Source13Client.Make)
 	exact.Declare(Source13Watch, Source13Client.Watch)
+	exact.DeclareItem[Struct127]()
 }
 
 // RegisterSource13 registers the methods of impl with the given locs. For options, use [Source13Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source14List, Source14Client.List)
 	exact.Declare(Source14Make, Source14Client.Make)
 	exact.Declare(Source14Watch, Source14Client.Watch)
+	exact.DeclareItem[Struct147]()
 }
 
 // RegisterSource14 registers the methods of impl with the given locs. For options, use [Source14Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source15List, Source15Client.List)
 	exact.Declare(Source15Make, Source15Client.Make)
 	exact.Declare(Source15Watch, Source15Client.Watch)
+	exact.DeclareItem[Struct159]()
 }
 
 // RegisterSource15 registers the methods of impl with the given locs. For options, use [Source15Registrar].

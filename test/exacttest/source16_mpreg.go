@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source16List, Source16Client.List)
 	exact.Declare(Source16Make, Source16Client.Make)
 	exact.Declare(Source16Watch, Source16Client.Watch)
+	exact.DeclareItem[Struct182]()
 }
 
 // RegisterSource16 registers the methods of impl with the given locs. For options, use [Source16Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source17List, Source17Client.List)
 	exact.Declare(Source17Make, Source17Client.Make)
 	exact.Declare(Source17Watch, Source17Client.Watch)
+	exact.DeclareItem[*Struct188]()
 }
 
 // RegisterSource17 registers the methods of impl with the given locs. For options, use [Source17Registrar].

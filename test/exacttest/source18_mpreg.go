@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source18List, Source18Client.List)
 	exact.Declare(Source18Make, Source18Client.Make)
 	exact.Declare(Source18Watch, Source18Client.Watch)
+	exact.DeclareItem[Struct215]()
 }
 
 // RegisterSource18 registers the methods of impl with the given locs. For options, use [Source18Registrar].

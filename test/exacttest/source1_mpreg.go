@@ -27,6 +27,7 @@ func init() {
 	exact.Declare(Source1List, Source1Client.List)
 	exact.Declare(Source1Make, Source1Client.Make)
 	exact.Declare(Source1Watch, Source1Client.Watch)
+	exact.DeclareItem[*[]Secret]()
 }
 
 // RegisterSource1 registers the methods of impl with the given locs. For options, use [Source1Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source2List, Source2Client.List)
 	exact.Declare(Source2Make, Source2Client.Make)
 	exact.Declare(Source2Watch, Source2Client.Watch)
+	exact.DeclareItem[[]byte]()
 }
 
 // RegisterSource2 registers the methods of impl with the given locs. For options, use [Source2Registrar].

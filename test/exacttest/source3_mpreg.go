@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source3List, Source3Client.List)
 	exact.Declare(Source3Make, Source3Client.Make)
 	exact.Declare(Source3Watch, Source3Client.Watch)
+	exact.DeclareItem[*Head[Time]]()
 }
 
 // RegisterSource3 registers the methods of impl with the given locs. For options, use [Source3Registrar].

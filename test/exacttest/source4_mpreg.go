@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source4List, Source4Client.List)
 	exact.Declare(Source4Make, Source4Client.Make)
 	exact.Declare(Source4Watch, Source4Client.Watch)
+	exact.DeclareItem[map[ID]uint64]()
 }
 
 // RegisterSource4 registers the methods of impl with the given locs. For options, use [Source4Registrar].

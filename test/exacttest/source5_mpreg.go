@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source5List, Source5Client.List)
 	exact.Declare(Source5Make, Source5Client.Make)
 	exact.Declare(Source5Watch, Source5Client.Watch)
+	exact.DeclareItem[Addr]()
 }
 
 // RegisterSource5 registers the methods of impl with the given locs. For options, use [Source5Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source6List, Source6Client.List)
 	exact.Declare(Source6Make, Source6Client.Make)
 	exact.Declare(Source6Watch, Source6Client.Watch)
+	exact.DeclareItem[Struct17]()
 }
 
 // RegisterSource6 registers the methods of impl with the given locs. For options, use [Source6Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source7List, Source7Client.List)
 	exact.Declare(Source7Make, Source7Client.Make)
 	exact.Declare(Source7Watch, Source7Client.Watch)
+	exact.DeclareItem[ID]()
 }
 
 // RegisterSource7 registers the methods of impl with the given locs. For options, use [Source7Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source8List, Source8Client.List)
 	exact.Declare(Source8Make, Source8Client.Make)
 	exact.Declare(Source8Watch, Source8Client.Watch)
+	exact.DeclareItem[Struct48]()
 }
 
 // RegisterSource8 registers the methods of impl with the given locs. For options, use [Source8Registrar].

@@ -25,6 +25,7 @@ func init() {
 	exact.Declare(Source9List, Source9Client.List)
 	exact.Declare(Source9Make, Source9Client.Make)
 	exact.Declare(Source9Watch, Source9Client.Watch)
+	exact.DeclareItem[[2][]*Level]()
 }
 
 // RegisterSource9 registers the methods of impl with the given locs. For options, use [Source9Registrar].

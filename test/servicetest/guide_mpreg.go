@@ -83,6 +83,7 @@ func init() {
 	exact.Declare(GuideLoad, GuideClient.Load)
 	exact.Declare(GuideMerge, GuideClient.Merge)
 	exact.Declare(GuideMergeStream, GuideClient.MergeStream)
+	exact.DeclareItem[int]()
 	exact.Declare(GuideMine, GuideClient.Mine)
 	exact.Declare(GuidePage, GuideClient.Page)
 	exact.Declare(GuideRank, GuideClient.Rank)

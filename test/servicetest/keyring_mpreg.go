@@ -36,10 +36,12 @@ const KeyringUses mpreg.Def[func(ctx context.Context) func(yield func(KeyUse, er
 
 func init() {
 	exact.Declare(KeyringCount, KeyringClient.Count)
+	exact.DeclareItem[KeyUse]()
 	exact.Declare(KeyringEcho, KeyringClient.Echo)
 	exact.Declare(KeyringRotate, KeyringClient.Rotate)
 	exact.Declare(KeyringSubmit, KeyringClient.Submit)
 	exact.Declare(KeyringUses, KeyringClient.Uses)
+	exact.DeclareItem[KeyUse]()
 	exact.DeclareConstants(map[string]KeyUse{
 		"AnyUse":  AnyUse,
 		"Sealing": Sealing,

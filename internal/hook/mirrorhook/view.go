@@ -1,0 +1,52 @@
+package mirrorhook
+
+import (
+	"errors"
+	"reflect"
+	"sync/atomic"
+)
+
+// A View lets JSON and CBOR write and read a value as they would its mirror, without making that copy. A type that is its own
+// mirror, and that has no rule for what may be sent, needs none: its View is nil.
+//
+// A view handles only the usual values. The codecs decline any other, and its mirror then decides the outcome, so each error
+// and each special case has one implementation.
+type View struct {
+	Original, Mirror reflect.Type
+	Converter
+
+	// Elem and Fields describe the parts. Fields has the indexes of the mirror's fields.
+	Elem   *View
+	Fields []Field
+
+	Accepts func(v reflect.Value) bool // reports whether the encoder may write v; nil if it always may
+
+	IsCopied  bool // the mirror has another structure, so the codecs convert this part
+	ReadsJSON bool // the type decodes itself from JSON, of which CBOR may change anything but a plain string
+
+	// Sources and Targets hold what package codec derives from the view, for JSON and for CBOR.
+	Sources, Targets [2]atomic.Value
+}
+
+// A Converter copies values to and from their mirrors.
+type Converter interface {
+	MirrorOf(v reflect.Value) (any, error)
+	FromMirror(dst, m reflect.Value) error
+	HasZeroMirror(v reflect.Value) bool
+}
+
+// A Field is the counterpart of a mirror's field.
+type Field struct {
+	Index int
+	View  *View
+}
+
+// A *Viewed can be given to JSON and CBOR as a value, and to DecodeArgument and DecodeResult as a destination, which must be zero.
+// Any error then means only that the caller must use the mirror.
+type Viewed struct {
+	View  *View
+	Value reflect.Value
+}
+
+// ErrNeedsMirror is the error with which a codec declines a [Viewed].
+var ErrNeedsMirror = errors.New("the value must be converted to or from its mirror")

@@ -1,0 +1,156 @@
+package mirror
+
+import (
+	"reflect"
+	"time"
+
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
+	"github.com/mpreg/mpreg/internal/traits"
+)
+
+// View returns the view with which the codecs need no conversion, or nil if the type needs none anyway.
+func (p *Plan) View() *mirrorhook.View {
+	if p == nil || !p.needsView {
+		return nil
+	}
+	return &p.view
+}
+
+// isIdentity reports whether each value is its own mirror. A recursive type never is, so the recursion ends.
+func (p *Plan) isIdentity() bool {
+	if p.original != p.mirror || p.view.Accepts != nil || p.view.ReadsJSON {
+		return false
+	}
+	for _, f := range p.fields {
+		if !f.plan.isIdentity() {
+			return false
+		}
+	}
+	return p.elem == nil || p.elem.isIdentity()
+}
+
+// describeView fills the part of p.view that does not depend on the views of other plans.
+func (p *Plan) describeView() {
+	view, t := &p.view, traits.Of(p.mirror)
+	view.Original, view.Mirror, view.Converter = p.original, p.mirror, p
+	view.IsCopied = p.form == binaryForm || p.form == boxedForm || p.carrier > 0
+	view.ReadsJSON = p.form == encodedForm && t.Own.Has(traits.ReadsJSON) && !t.Own.Has(traits.CBORForm)
+	// Package outgoing searches a value for parts with these traits, which it can do only in a mirror.
+	const searched = traits.ReadsJSON | traits.Number | traits.Interface | traits.Fieldless
+	isOpaque := view.IsCopied || p.form == encodedForm
+	switch {
+	case !view.ReadsJSON && (isOpaque && t.All.Has(searched) || t.Own.Has(traits.ReadsJSON)):
+		view.Accepts = func(reflect.Value) bool { return false }
+	case view.IsCopied:
+	case p.original == timeType, p.verified, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm:
+		view.Accepts = p.isSentAsItIs
+	}
+}
+
+// buildViews gives each of the plans its view. Their parts must be among them, or have one already.
+func buildViews(plans ...*Plan) {
+	for _, p := range plans {
+		p.describeView()
+	}
+	for _, p := range plans {
+		p.needsView = !p.isIdentity()
+	}
+	for _, p := range plans {
+		p.linkView()
+	}
+}
+
+func (p *Plan) linkView() {
+	p.view.Elem = p.elem.View()
+	if p.form == structForm {
+		p.view.Fields = make([]mirrorhook.Field, p.mirror.NumField())
+	}
+	for _, f := range p.fields {
+		p.view.Fields[f.mirrorIndex] = mirrorhook.Field{Index: f.index, View: f.plan.View()}
+	}
+}
+
+// isSentAsItIs reports whether [Plan.ToMirror] would neither reject nor alter v, apart from the parts that have their own view.
+func (p *Plan) isSentAsItIs(v reflect.Value) bool {
+	switch {
+	case p.original == timeType:
+		t, _ := reflect.TypeAssert[time.Time](v)
+		return hasWholeMinutes(t)
+	case p.form == anyForm:
+		return isPlainTree(v.Interface(), 0)
+	case p.form == mapForm:
+		key := reflect.New(p.key.original).Elem()
+		for entry := v.MapRange(); entry.Next(); {
+			if key.SetIterKey(entry); !p.key.isSentAsItIs(key) {
+				return false
+			}
+		}
+	}
+	return !p.setsAddedField(v) && p.verify(v, conversion{toMirror: true}) == nil
+}
+
+// isPlainTree reports whether [convertAny] accepts x. It gives up on a deep tree, which may be a cycle.
+func isPlainTree(x any, depth int) bool {
+	const maxTreeDepth = 32
+	switch x := x.(type) {
+	case []any:
+		for _, elem := range x {
+			if depth == maxTreeDepth || !isPlainTree(elem, depth+1) {
+				return false
+			}
+		}
+		return x != nil
+	case map[string]any:
+		for _, elem := range x {
+			if depth == maxTreeDepth || !isPlainTree(elem, depth+1) {
+				return false
+			}
+		}
+		return x != nil
+	}
+	return x == nil || isPlainScalar(x)
+}
+
+// HasZeroMirror reports whether the mirror of v is the zero value. Unlike [reflect.Value.IsZero], it ignores fields that are not sent.
+func (p *Plan) HasZeroMirror(v reflect.Value) bool {
+	switch p.form {
+	case binaryForm: // its bytes are never nil
+		return false
+	case structForm:
+		for _, f := range p.fields {
+			if !f.plan.HasZeroMirror(v.Field(f.index)) {
+				return false
+			}
+		}
+		return !p.setsAddedField(v)
+	case arrayForm:
+		for i := range v.Len() {
+			if !p.elem.HasZeroMirror(v.Index(i)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
+}
+
+// Output returns the plan between output, which is a struct, and a struct in which the first fields have the originals of results.
+func Output(output reflect.Type, results []*Plan) *Plan {
+	p := &Plan{mirror: output, form: structForm}
+	var fields []reflect.StructField
+	for f := range output.Fields() {
+		i := len(fields)
+		// The other fields hold mirrors already, which only the codecs look into.
+		plan := &Plan{original: f.Type, mirror: f.Type, form: encodedForm, shared: true}
+		if i < len(results) {
+			plan = results[i]
+		} else {
+			buildViews(plan)
+		}
+		fields = append(fields, reflect.StructField{Name: f.Name, Type: plan.original, Tag: f.Tag})
+		p.fields = append(p.fields, field{plan: plan, index: i, mirrorIndex: i})
+	}
+	p.original = reflect.StructOf(fields)
+	buildViews(p)
+	return p
+}
