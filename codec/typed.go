@@ -15,8 +15,9 @@ import (
 type typedDecoder struct {
 	decoder
 	strings      *stringCache
-	packed       bool // the JSON may have blocks
-	rootIsScalar bool // the destination is a scalar, which is not set if there is trailing data
+	copies       []byte // its spare capacity is for the input of unmarshal methods
+	packed       bool   // the JSON may have blocks
+	rootIsScalar bool   // the destination is a scalar, which is not set if there is trailing data
 }
 
 // declined takes the place of an index when the typed path gives up. The input may well be valid. Scanners return other
@@ -93,6 +94,11 @@ func (d *typedDecoder) value(t *target, i, depthLeft int, v reflect.Value) int {
 
 // general decodes the item at i on the general path.
 func (d *typedDecoder) general(t *target, i, depthLeft int, v reflect.Value) int {
+	if d.inCBOR && !t.inMessage {
+		if end, ok := (*typedCBORDecoder)(d).byMethod(t, i, v); ok {
+			return end
+		}
+	}
 	if t.inMessage || d.validate(i, depthLeft) < 0 {
 		return declined
 	}
@@ -125,7 +131,12 @@ func (d *typedDecoder) indirectField(f *targetField, i, depthLeft int, v reflect
 		return d.messageField(f, i, depthLeft, v)
 	case f.direct && (f.form == formAny || d.opensContainer(i)): // a retry on each level would take quadratic time
 		return declined
-	case d.validate(i, depthLeft) < 0:
+	case d.inCBOR && len(f.Index) == 1 && !f.Quoted && !f.ReadOnly:
+		if end, ok := (*typedCBORDecoder)(d).byMethod(f.target, i, v.Field(f.Index[0])); ok {
+			return end
+		}
+	}
+	if d.validate(i, depthLeft) < 0 {
 		return declined
 	}
 	general := d.decoder

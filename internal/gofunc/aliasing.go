@@ -48,8 +48,8 @@ func Renew(v reflect.Value, exposed bool) reflect.Value {
 	return v
 }
 
-// privateTargets caches the types for DecodesPrivately.
-var privateTargets typemap.Map[bool]
+// privateTargets and privateCBORTargets cache the types for DecodesPrivately.
+var privateTargets, privateCBORTargets typemap.Map[bool]
 
 // DecodesPrivately reports whether decoding v into the zero variable that dst points to shows application code none of
 // its bytes, so that they may be overwritten afterwards.
@@ -57,18 +57,22 @@ func DecodesPrivately(v codec.Value, dst any) bool {
 	if !wire.IsBuiltin(v.Codec()) && !wire.IsPacked(v) {
 		return false
 	}
-	t := SentType(dst)
-	private, ok := privateTargets.Load(t)
+	t, cache := SentType(dst), &privateTargets
+	_, inCBOR := v.Codec().(codec.CBOR)
+	if inCBOR {
+		cache = &privateCBORTargets
+	}
+	private, ok := cache.Load(t)
 	if !ok {
-		private = !mayKeepInput(t)
-		privateTargets.Add(t, private)
+		private = !mayKeepInput(t, inCBOR)
+		cache.Add(t, private)
 	}
 	return private
 }
 
 // mayKeepInput reports whether decoding into t can show application code the encoded bytes: through a Value,
-// or through a method such as UnmarshalJSON. UnmarshalText gets a copy.
-func mayKeepInput(t reflect.Type) bool {
+// or through a method such as UnmarshalJSON. That one gets a copy of CBOR, and UnmarshalText gets a copy in each codec.
+func mayKeepInput(t reflect.Type, inCBOR bool) bool {
 	message := t
 	for range 2 { // a parameter, or a pointer to a result
 		if message.Kind() == reflect.Pointer {
@@ -80,7 +84,7 @@ func mayKeepInput(t reflect.Type) bool {
 	}
 	seesInput := func(t reflect.Type) bool {
 		m := marshaler.Of(t)
-		return t == valueType || codec.HasOwnForm(t) || m.Decode.IsJSON() || m.DecodeCBOR == marshaler.CBOR
+		return t == valueType || codec.HasOwnForm(t) || m.Decode.IsJSON() && !inCBOR || m.DecodeCBOR == marshaler.CBOR
 	}
 	return containsType(t, seesInput, reflect.TypeFor[time.Time]())
 }

@@ -67,7 +67,8 @@ func (f *Func) compile() error {
 	f.seesValues = f.input != nil || slices.ContainsFunc(f.params, func(p reflect.Type) bool {
 		return containsType(p, func(t reflect.Type) bool { return t == valueType })
 	})
-	f.hidesArgumentBytes = !f.stream && f.input == nil && !slices.ContainsFunc(f.params, mayKeepInput)
+	f.hidesArgumentBytes = !f.stream && f.input == nil &&
+		!slices.ContainsFunc(f.params, func(p reflect.Type) bool { return mayKeepInput(p, false) })
 	f.expandsArrays = slices.ContainsFunc(f.params, expandsArrays)
 	var err error
 	f.checks, err = f.newChecks()

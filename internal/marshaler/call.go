@@ -36,17 +36,16 @@ func UnmarshalJSON(m Method, text []byte, v reflect.Value) error {
 //
 // If a type has both methods, they must write the same text. They differ in practice only if a struct declares
 // MarshalText and inherits AppendText from an embedded type, such as time.Time. So MarshalText comes first.
-func MarshalText(v reflect.Value) (_ string, err error) {
-	var text []byte
+func MarshalText(v reflect.Value) (text []byte, err error) {
 	if m := Receiver[encoding.TextMarshaler](v); m != nil {
 		text, err = m.MarshalText()
 	} else {
 		text, err = Receiver[encoding.TextAppender](v).AppendText(nil)
 	}
 	if err != nil {
-		return "", fmt.Errorf("error calling MarshalText for type %s: %w", v.Type(), err)
+		return nil, fmt.Errorf("error calling MarshalText for type %s: %w", v.Type(), err)
 	}
-	return string(text), nil
+	return text, nil
 }
 
 // Receiver returns v or a pointer to v as the interface I, or nil if neither implements it.

@@ -56,8 +56,8 @@ type Plan struct {
 	// shared is set if a copy of a value may share memory with it, so that a method can change its caller's value.
 	shared bool
 
-	// verified is set if a value is decoded again before it is sent; see [Plan.verify].
-	verified bool
+	// verified is set if a value is decoded again before it is sent; see [Plan.verify]. trusted says that it would always pass.
+	verified, trusted bool
 
 	view      mirrorhook.View
 	needsView bool
@@ -177,7 +177,7 @@ func (known planner) planParts(p *Plan) (err error) {
 	case encodedForm, binaryForm:
 		isImmutable := t == timeType || isPlainData(t) && t.Comparable()
 		p.shared = p.form == binaryForm || !isImmutable
-		p.verified = isPlainData(t)
+		p.verified, p.trusted = isPlainData(t), isUUID(t)
 	case structForm:
 		return known.planFields(p)
 	case mapForm:

@@ -42,7 +42,7 @@ func (p *Plan) describeView() {
 	case !view.ReadsJSON && (isOpaque && t.All.Has(searched) || t.Own.Has(traits.ReadsJSON)):
 		view.Accepts = func(reflect.Value) bool { return false }
 	case view.IsCopied:
-	case p.original == timeType, p.verified, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm:
+	case p.original == timeType, p.verified && !p.trusted, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm:
 		view.Accepts = p.isSentAsItIs
 	}
 }

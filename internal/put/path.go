@@ -130,7 +130,7 @@ func keyText(key reflect.Value) string {
 	}
 	if marshaler.Of(key.Type()).EncodeKey == marshaler.Text {
 		text, _ := marshaler.MarshalText(key) // the map has been encoded
-		return text
+		return string(text)
 	}
 	switch {
 	case key.Kind() == reflect.String:
