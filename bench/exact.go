@@ -11,6 +11,7 @@ const (
 	quoteOperation      = "quote"
 	getOperation        = "get"
 	getDecimalOperation = "get decimal"
+	getParsedOperation  = "get parsed"
 	putOperation        = "put"
 	archiveOperation    = "archive"
 	saveOperation       = "save"
@@ -28,6 +29,7 @@ var exactSection = matchSection("exact", []match{
 	shopCalls("list of 100", listOperation, manyCallers),
 	shopCalls("save 100, filling in IDs", saveAllOperation, manyCallers),
 	shopCalls("get an order, UUIDs and decimals", getDecimalOperation, manyCallers),
+	shopCalls("the same, if gRPC converts those", getParsedOperation, manyCallers),
 	pair("get an order, TLS", mpregShop(true), grpcShop(true), shopTask(getOperation, manyCallers)),
 	shopCalls("1 caller, small struct", placeOperation, 1),
 	shopCalls("1 caller, get an order", getOperation, 1),

@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg/bench/services/shoppb"
 )
 
-// grpcShop returns a server and a client that both hold protobuf messages, so that neither converts anything.
+// grpcShop returns a server and a client that both hold protobuf messages, so that neither converts anything, except in getParsed.
 func grpcShop(withTLS bool) contender {
 	options := func() (grpcOptions, error) {
 		if withTLS {
@@ -57,6 +57,7 @@ func (s stubShop) client(connection io.Closer) client {
 			quoteOperation:      shared(s.quote),
 			getOperation:        shared(s.get),
 			getDecimalOperation: shared(s.getDecimal(shoppb.NewDecimalOrder())),
+			getParsedOperation:  shared(s.getParsed),
 			putOperation:        shared(s.put(order)),
 			archiveOperation:    shared(s.put(order)),
 			saveOperation:       shared(s.save(order)),
@@ -83,6 +84,15 @@ func (s stubShop) getDecimal(want *shoppb.DecimalOrder) operation {
 		complete := len(order.GetLines()) == services.OrderLines
 		return verified(complete && order.GetId() == want.GetId() && order.GetTotal() == want.GetTotal(), err)
 	}
+}
+
+// getParsed has both sides convert the UUIDs and decimals, as an application that uses those types must. It converts no other field.
+func (s stubShop) getParsed(ctx context.Context) error {
+	order, err := s.shop.GetDecimal(ctx, &shoppb.Number{Value: shoppb.FormattedOrderID})
+	if err == nil {
+		err = shoppb.ParseOrder(order)
+	}
+	return verified(len(order.GetLines()) == services.OrderLines, err)
 }
 
 func (s stubShop) put(order *shoppb.Order) operation {

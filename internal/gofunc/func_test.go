@@ -22,14 +22,13 @@ type options struct {
 // caller encodes results as JSON and collects streams in a list.
 type caller struct{ started bool }
 
-func (c *caller) Started()                        { c.started = true }
-func (*caller) BeginCopy(int64) error             { return nil }
-func (*caller) EndCopy(int64)                     {}
-func (*caller) Returned(int64) error              { return nil }
-func (*caller) Encode(x any) (codec.Value, error) { return codec.Encode(codec.JSON{}, x) }
-func (*caller) TakesItems() bool                  { return false }
-func (*caller) FromExact() bool                   { return false }
-
+func (c *caller) Started()                              { c.started = true }
+func (*caller) BeginCopy(int64) error                   { return nil }
+func (*caller) EndCopy(int64)                           {}
+func (*caller) Returned(int64) error                    { return nil }
+func (*caller) Encode(x any) (codec.Value, error)       { return codec.Encode(codec.JSON{}, x) }
+func (*caller) TakesItems() bool                        { return false }
+func (*caller) FromExact() bool                         { return false }
 func (*caller) TakesPatch() bool                        { return false }
 func (*caller) Emit(context.Context, codec.Value) error { return errors.ErrUnsupported }
 func (*caller) ListOf() (codec.Codec, int64)            { return codec.JSON{}, 100 }

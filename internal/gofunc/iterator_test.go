@@ -20,7 +20,6 @@ type keeper struct {
 
 func (*keeper) TakesItems() bool { return true }
 func (*keeper) FromExact() bool  { return false }
-
 func (*keeper) TakesPatch() bool { return false }
 
 func (k *keeper) Emit(_ context.Context, item codec.Value) error {

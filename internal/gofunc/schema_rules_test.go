@@ -16,8 +16,7 @@ import (
 // silentCaller takes part in calls of functions without a result.
 type silentCaller struct{ gofunc.Caller }
 
-func (silentCaller) FromExact() bool { return false }
-
+func (silentCaller) FromExact() bool  { return false }
 func (silentCaller) TakesPatch() bool { return false }
 
 func (silentCaller) Started() {}

@@ -47,14 +47,13 @@ func (s *repeatedSource) Next(context.Context) (codec.Value, error) {
 // discarder is a caller that drops the items of a stream.
 type discarder struct{ codec codec.Codec }
 
-func (discarder) Started()                            {}
-func (discarder) BeginCopy(int64) error               { return nil }
-func (discarder) EndCopy(int64)                       {}
-func (discarder) Returned(int64) error                { return nil }
-func (d discarder) Encode(x any) (codec.Value, error) { return codec.Encode(d.codec, x) }
-func (discarder) TakesItems() bool                    { return true }
-func (discarder) FromExact() bool                     { return false }
-
+func (discarder) Started()                                {}
+func (discarder) BeginCopy(int64) error                   { return nil }
+func (discarder) EndCopy(int64)                           {}
+func (discarder) Returned(int64) error                    { return nil }
+func (d discarder) Encode(x any) (codec.Value, error)     { return codec.Encode(d.codec, x) }
+func (discarder) TakesItems() bool                        { return true }
+func (discarder) FromExact() bool                         { return false }
 func (discarder) TakesPatch() bool                        { return false }
 func (discarder) Emit(context.Context, codec.Value) error { return nil }
 func (d discarder) ListOf() (codec.Codec, int64)          { return d.codec, 0 }

@@ -94,8 +94,10 @@ func (p *Plan) ApplyLine(v reflect.Value, line string) error {
 		if text, isValue := strings.CutPrefix(line, "'"); isValue {
 			return p.assign(v, text)
 		}
-		var step string
-		switch step, line, _ = strings.Cut(line, ","); {
+		step, rest, ok := strings.Cut(line, ",")
+		switch line = rest; {
+		case !ok:
+			return p.mismatch()
 		case p.form == structForm:
 			f := p.fieldWithKey(step)
 			if f == nil {

@@ -23,6 +23,11 @@ func exactCall(c *cell) {
 	joined := step("join", string(join), member)
 	c.wantResult(c.do(graph(joined, step("name", "identity", ref{"join", "arg1", "name"}))), "has a hash")
 	c.wantResult(c.do(graph(joined, step("paths", "identity", ref{"join", "changed"}))), [][]string{{"1", "*", "name"}})
+
+	// A generated client gets the same change as a patch.
+	own := &servicetest.Member{PasswordHash: "a hash"}
+	testkit.Must(c, exact.Call(mpreg.NewContext(c.ctx, c.goClient()), join, nil, []any{&own}))
+	c.wantJSON(own.Name, "has a hash")
 }
 
 func exactGraph(c *cell) {

@@ -20,13 +20,20 @@ var errRandom = errors.New("random failure")
 
 func registerErrors() { mpreg.RegisterError(2001, errRandom) }
 
+// From firstAssigningSeed on, methods only assign single values, so that their changes come back as a patch.
+const firstAssigningSeed = 1000
+
 type editor[A, B, R any] struct{}
 
 func (editor[A, B, R]) Do(_ context.Context, seed uint64, a A, b *B, c any) (result R, list []A, err error) {
 	r := rand.New(rand.NewPCG(seed, 1))
-	edit(r, reflect.ValueOf(&a).Elem())
-	edit(r, reflect.ValueOf(&b).Elem())
-	edit(r, reflect.ValueOf(&c).Elem())
+	change := edit
+	if seed >= firstAssigningSeed {
+		change = assignValues
+	}
+	change(r, reflect.ValueOf(&a).Elem())
+	change(r, reflect.ValueOf(&b).Elem())
+	change(r, reflect.ValueOf(&c).Elem())
 	fill(r, reflect.ValueOf(&result).Elem(), 5)
 	if r.IntN(4) == 0 {
 		err = errRandom
@@ -87,7 +94,12 @@ var comparison = cmp.Options{
 // differences calls each service directly and through client, and describes the outcomes that differ. The seed also
 // chooses the codec.
 func differences(ctx context.Context, client *mpreg.Client, seed uint64) (found []string) {
-	ctx = mpreg.NewContext(ctx, client.With(mpreg.UseCodec([]codec.Codec{nil, codec.JSON{}, codec.CBOR{}}[seed%3])))
+	return differencesIn(ctx, client.With(mpreg.UseCodec([]codec.Codec{nil, codec.JSON{}, codec.CBOR{}}[seed%3])), seed)
+}
+
+// differencesIn is like differences, in the codec of client.
+func differencesIn(ctx context.Context, client *mpreg.Client, seed uint64) (found []string) {
+	ctx = mpreg.NewContext(ctx, client)
 	for _, c := range cases {
 		if diff := cmp.Diff(c.direct(ctx, seed), c.remote(ctx, seed), comparison); diff != "" {
 			found = append(found, fmt.Sprintf("%s, seed %d (-direct +remote):\n%s", c.name, seed, diff))

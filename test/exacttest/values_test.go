@@ -142,6 +142,24 @@ func edit(r *rand.Rand, v reflect.Value) {
 	}
 }
 
+// assignValues assigns some of the scalars and opaque values in v that are outside maps and interfaces.
+func assignValues(r *rand.Rand, v reflect.Value) {
+	switch kind := v.Kind(); {
+	case opaque(r, v.Type()) != nil, kind == reflect.String, reflect.Bool <= kind && kind <= reflect.Float64:
+		if r.IntN(2) == 0 {
+			fill(r, v, 1)
+		}
+	case kind == reflect.Pointer:
+		if !v.IsNil() {
+			assignValues(r, v.Elem())
+		}
+	case kind == reflect.Struct, kind == reflect.Slice, kind == reflect.Array:
+		for _, part := range parts(v) {
+			assignValues(r, part)
+		}
+	}
+}
+
 // rearrange may shuffle or extend a slice of pointers or structs. It reports whether the elements must not be edited too: a
 // struct that is moved and edited counts as new, so the references that a caller holds into it would differ.
 func rearrange(r *rand.Rand, v reflect.Value) (done bool) {

@@ -1,7 +1,12 @@
 package shoppb
 
 import (
+	"cmp"
 	"context"
+	"errors"
+
+	"github.com/google/uuid"
+	"github.com/shopspring/decimal"
 
 	"github.com/mpreg/mpreg/bench/services"
 )
@@ -12,10 +17,13 @@ type Store struct {
 	order   *Order
 	decimal *DecimalOrder
 	rows    *Rows
+	model   *services.DecimalOrder // of decimal
 }
 
 // NewStore returns a store whose results are built in advance.
-func NewStore() *Store { return &Store{order: NewOrder(), decimal: NewDecimalOrder(), rows: NewRows()} }
+func NewStore() *Store {
+	return &Store{order: NewOrder(), decimal: NewDecimalOrder(), rows: NewRows(), model: services.NewDecimalOrder()}
+}
 
 // Quote returns the cart with an ID and a price.
 func (*Store) Quote(_ context.Context, cart *Cart) (*Cart, error) {
@@ -26,8 +34,40 @@ func (*Store) Quote(_ context.Context, cart *Cart) (*Cart, error) {
 // Get returns the order.
 func (s *Store) Get(context.Context, *Number) (*Order, error) { return s.order, nil }
 
+// FormattedOrderID asks for an order whose UUIDs and decimals are formatted for each call.
+const FormattedOrderID = services.OrderID + 1
+
 // GetDecimal returns the order with UUIDs and decimals.
-func (s *Store) GetDecimal(context.Context, *Number) (*DecimalOrder, error) { return s.decimal, nil }
+func (s *Store) GetDecimal(_ context.Context, id *Number) (*DecimalOrder, error) {
+	if id.GetValue() == FormattedOrderID && !isFormattedAs(s.model, s.decimal) {
+		return nil, errors.New("the order differs from its message")
+	}
+	return s.decimal, nil
+}
+
+// isFormattedAs formats the UUIDs and decimals of o. Comparing them with m saves a copy of that, which would add other costs.
+func isFormattedAs(o *services.DecimalOrder, m *DecimalOrder) bool {
+	same := o.ID.String() == m.GetId() && o.Customer.ID.String() == m.GetCustomer().GetId() && o.Total.String() == m.GetTotal()
+	for i, line := range m.GetLines() {
+		same = same && o.Lines[i].ID.String() == line.GetId() && o.Lines[i].UnitPrice.String() == line.GetUnitPrice()
+	}
+	return same
+}
+
+// ParseOrder parses the UUIDs and decimals of an order.
+func ParseOrder(m *DecimalOrder) error {
+	_, err := uuid.Parse(m.GetCustomer().GetId())
+	parse := func(id, amount string) {
+		_, idErr := uuid.Parse(id)
+		_, amountErr := decimal.NewFromString(amount)
+		err = cmp.Or(err, idErr, amountErr)
+	}
+	parse(m.GetId(), m.GetTotal())
+	for _, line := range m.GetLines() {
+		parse(line.GetId(), line.GetUnitPrice())
+	}
+	return err
+}
 
 // Put checks the order, and returns an empty message.
 func (*Store) Put(_ context.Context, order *Order) (*Number, error) {

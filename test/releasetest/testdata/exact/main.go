@@ -18,8 +18,8 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// seeds gives each of the three choices of codec five calls of each service.
-const seeds = 15
+// seeds gives each of the three choices of codec five calls of each service, and two more that only assign values.
+const seeds, assigningSeeds = 15, 6
 
 var quiet = mpreg.WithLogger(slog.New(slog.DiscardHandler))
 
@@ -61,7 +61,10 @@ func callThrough(ctx context.Context, url string) {
 	client := mpreg.NewClient(url, quiet, mpreg.WithoutDiscovery(), mpreg.Timeout(30*time.Second))
 	defer client.Close()
 	patient := client.With(mpreg.WaitForRoute())
-	for seed := range uint64(seeds) {
+	for seed := range uint64(seeds + assigningSeeds) {
+		if seed >= seeds {
+			seed += firstAssigningSeed
+		}
 		for _, difference := range differences(ctx, patient, seed) {
 			fmt.Println(difference)
 		}

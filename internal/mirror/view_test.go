@@ -1,0 +1,156 @@
+package mirror_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/netip"
+	"net/url"
+	"reflect"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/oklog/ulid/v2"
+
+	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
+)
+
+// An amount writes its text as JSON, so it can be a string, as a decimal usually is, or a number.
+type amount struct{ text *string }
+
+func (a amount) MarshalJSON() ([]byte, error) {
+	if a.text == nil {
+		return []byte("null"), nil
+	}
+	return []byte(*a.text), nil
+}
+
+func (a *amount) UnmarshalJSON(text []byte) error {
+	if string(text) != "null" {
+		a.text = new(string(text))
+	}
+	return nil
+}
+
+// A digit loses all but the last digit of its number.
+type digit struct{ n int }
+
+func (d digit) MarshalText() ([]byte, error) { return []byte(strconv.Itoa(d.n % 10)), nil }
+
+func (d *digit) UnmarshalText(text []byte) (err error) {
+	d.n, err = strconv.Atoi(string(text))
+	return err
+}
+
+type (
+	cached struct {
+		N     int
+		Cache string `mpreg:"-"`
+	}
+	cachedMirror struct {
+		N int `json:"n"`
+	}
+	model struct {
+		Local   int `mpreg:"-"`
+		ID      ulid.ULID
+		Price   amount
+		Digit   digit
+		Name    masked
+		Number  json.Number
+		At      time.Time
+		Link    url.URL
+		Extra   any
+		Grid    [2][]masked
+		ByID    map[ulid.ULID]*model
+		ByDigit map[digit]int
+		ByName  map[masked]masked
+		Hosts   *[]netip.Addr
+		Prices  *[]amount
+		Cached  cached
+		Links   [1]url.URL
+	}
+	modelMirror struct {
+		ID      ulid.ULID                  `json:"id"`
+		Price   amount                     `json:"price"`
+		Digit   digit                      `json:"digit"`
+		Name    string                     `json:"name"`
+		Number  string                     `json:"number"`
+		At      time.Time                  `json:"at"`
+		Link    []byte                     `json:"link"`
+		Extra   any                        `json:"extra"`
+		Grid    [2][]string                `json:"grid"`
+		ByID    map[ulid.ULID]*modelMirror `json:"by_id"`
+		ByDigit map[digit]int              `json:"by_digit"`
+		ByName  map[string]string          `json:"by_name"`
+		Hosts   *struct {
+			Value []netip.Addr `json:"value"`
+		} `json:"hosts"`
+		Prices *struct {
+			Value []amount `json:"value"`
+		} `json:"prices"`
+		Cached cachedMirror `json:"cached,omitzero"`
+		Links  [1][]byte    `json:"links,omitzero"`
+	}
+)
+
+func viewed(t *testing.T, v *model) *mirrorhook.Viewed {
+	t.Helper()
+	return &mirrorhook.Viewed{View: planFor[model, modelMirror](t).View(), Value: reflect.ValueOf(v).Elem()}
+}
+
+// One field that a view declined would send each call of a real model through the slower copy.
+func TestViewCoversRealModels(t *testing.T) {
+	want := model{
+		ID: ulid.ULID{1}, Price: amount{new(`"12.50"`)}, Digit: digit{7}, Name: "ada", Number: "1e3", At: time.Unix(1, 2).UTC(),
+		Link: url.URL{Scheme: "https", User: url.User("ada"), Host: "example.com"}, Extra: map[string]any{"a": []any{int64(1), 1.0, nil}},
+		Grid: [2][]masked{{"a"}}, ByID: map[ulid.ULID]*model{{2}: {Name: "bob"}}, ByDigit: map[digit]int{{3}: 4},
+		ByName: map[masked]masked{"a": "b"}, Hosts: &[]netip.Addr{netip.IPv6Loopback()},
+	}
+	sent := want
+	sent.Local, sent.Cached.Cache = 1, "stays"
+	m, err := toMirror[modelMirror](t, sent)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []codec.Codec{codec.CBOR{}, codec.JSON{}} {
+		direct, err := c.Append(nil, viewed(t, &sent))
+		if copied, _ := c.Append(nil, m); err != nil || !bytes.Equal(direct, copied) {
+			t.Fatalf("%s: got %q, %v, want %q", c.Name(), direct, err, copied)
+		}
+		var got model
+		if err := codec.Raw(c, direct).DecodeResult(viewed(t, &got)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, %v, want %+v", c.Name(), got, err, want)
+		}
+	}
+}
+
+func TestViewLeavesUnusualValuesToTheMirror(t *testing.T) {
+	cycle := map[string]any{}
+	cycle["again"] = []any{cycle}
+	for name, v := range map[string]model{
+		"a number from a JSON method": {Price: amount{new("12.50")}},
+		"an escape":                   {Price: amount{new(`"\u0041"`)}},
+		"a box with JSON methods":     {Prices: &[]amount{}},
+		"a lossy method":              {Digit: digit{17}},
+		"a lossy key":                 {ByDigit: map[digit]int{{17}: 1}},
+		"an offset with seconds":      {At: time.Unix(0, 0).In(time.FixedZone("", 3208))},
+		"an int in an any":            {Extra: []any{map[string]any{"a": 1}}},
+		"a nil list in an any":        {Extra: []any(nil)},
+		"a nil map in an any":         {Extra: map[string]any(nil)},
+		"a cycle in an any":           {Extra: cycle},
+	} {
+		if data, err := (codec.CBOR{}).Append(nil, viewed(t, &v)); err == nil {
+			t.Errorf("%s: got %q", name, data)
+		}
+	}
+	for _, text := range []string{`{"name":"a","id":1}`, `{"name":"a","link":"Og=="}`, `{"unknown":1}`, `null`} {
+		for _, c := range []codec.Codec{codec.CBOR{}, codec.JSON{}} {
+			var got model
+			v, _ := codec.Raw(codec.JSON{}, []byte(text)).In(c)
+			if err := v.DecodeArgument(viewed(t, &got)); err == nil || !reflect.ValueOf(got).IsZero() {
+				t.Errorf("%s in %s: got %+v, %v, want an error and no change", text, c.Name(), got, err)
+			}
+		}
+	}
+}
