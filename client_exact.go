@@ -68,7 +68,7 @@ func (c *Client) decodeViewed(v Value, out *mirrorhook.Viewed, fn string) error 
 		return err
 	}
 	if err := out.View.FromMirror(out.Value, m.Elem()); err != nil {
-		return newResultError(InvalidArgument, ExecutedYes, "cannot decode result: %v", err).at("", fn, "")
+		return newResultError(InvalidArgument, ExecutedYes, "cannot decode result: %v", err).at(fn, fn, "")
 	}
 	return nil
 }
@@ -78,13 +78,12 @@ func (c *Client) decodeViewed(v Value, out *mirrorhook.Viewed, fn string) error 
 func (c *Client) streamValues(ctx context.Context, fn string, args []any, t reflect.Type, view *mirrorhook.View) hook.Items {
 	return func(yield func(reflect.Value, error) bool) {
 		item := &mirrorhook.Viewed{View: view, Value: reflect.New(t).Elem()}
-		out, sent := item.Value.Addr().Interface(), t
+		out, exposed := item.Value.Addr().Interface(), gofunc.ExposesAddress(t)
 		if view != nil {
-			out, sent = item, view.Mirror
+			out = item
 		}
-		exposed := gofunc.ExposesAddress(sent)
 		client, form := *c, c.formOf(fn)
-		client.call.reuseItems = gofunc.DecodesPrivately(codec.Raw(c.codec(), nil), out)
+		client.call.reuseItems = gofunc.DecodesPrivately(Value{}, out) // an item may come in JSON, whatever the codec
 		for v, err := range client.Stream(ctx, fn, args...) {
 			if err == nil {
 				err = c.decodeResult(v, out, fn, fn, form)

@@ -42,7 +42,7 @@ func (s exactShop) client(c *mpreg.Client, connection io.Closer) client {
 		quoteOperation:      shared(s.quote),
 		getOperation:        shared(s.get),
 		getDecimalOperation: shared(s.getDecimal(services.NewDecimalOrder())),
-		getParsedOperation: shared(s.getDecimal(services.NewDecimalOrder())),
+		getParsedOperation:  shared(s.getDecimal(services.NewDecimalOrder())),
 		putOperation:        shared(func(ctx context.Context) error { return s.shop.Put(ctx, order) }),
 		archiveOperation:    shared(func(ctx context.Context) error { return s.shop.Archive(ctx, order) }),
 		saveOperation:       s.save,

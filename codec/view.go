@@ -24,7 +24,7 @@ func (e encoder) viewed(dst []byte, x *mirrorhook.Viewed, depthLeft int) ([]byte
 		s = make(viewSources).of(sourceOf(x.View.Mirror, e.inCBOR), x.View)
 		cache.Store(s)
 	}
-	return e.value(dst, s, x.Value, depthLeft, true)
+	return e.value(dst, s, x.Value, min(depthLeft, mirrorhook.MaxDepth), true)
 }
 
 // viewSources holds the sources that are complete or being built, because types can be recursive.

@@ -37,6 +37,7 @@ var outlines = map[string]string{
 		func Register[F any](mpreg.Def[F], *mpreg.Server, any, []string, ...mpreg.FuncOption) error { return nil }
 		func Call[F any](interface{ Err() error }, mpreg.Def[F], []mpreg.CallOption, []any, ...any) error { return nil }
 		func Declare[F any](mpreg.Def[F], any) {}
+		func DeclareItem[T any]() {}
 		func DeclareConstants[T any](map[string]T) {}
 		var ToMirror, FromMirror func(any, any) error`,
 

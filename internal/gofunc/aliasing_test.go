@@ -61,6 +61,9 @@ func TestBufferFitsAResultLikeTheLatest(t *testing.T) {
 	if likely := f.LikelySize(4 * 1000); likely < 30*1000 || likely > 33*1000 {
 		t.Errorf("1,000 rows of 30 bytes get a buffer of %d", likely)
 	}
+	if likely := f.LikelySize(200 << 10); likely != 256<<10 || f.LikelySize(1<<20) != 1<<20 {
+		t.Errorf("a guess of 200 KiB gets a buffer of %d, and one of 1 MiB gets %d", likely, f.LikelySize(1<<20))
+	}
 	if guess := call("1"); guess != 4 || f.LikelySize(4*1000) != 4*1000 {
 		t.Errorf("a small result has the guess %d, and leaves a buffer of %d", guess, f.LikelySize(4*1000))
 	}

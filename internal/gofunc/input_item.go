@@ -17,7 +17,8 @@ type itemDecoder struct {
 	arrays arrayMeter
 
 	// own is the item for a method, whose mirror is item. Its View is nil if there is no such second variable.
-	own mirrorhook.Viewed
+	own        mirrorhook.Viewed
+	ownExposed bool // application code may see its address
 }
 
 func (s *inputStream) newDecoder() *itemDecoder {
@@ -25,6 +26,7 @@ func (s *inputStream) newDecoder() *itemDecoder {
 	if m := s.f.method; m != nil {
 		if view := m.Params[s.f.input.index].Plan.Item().View(); view != nil && view.Original != view.Mirror {
 			d.own = mirrorhook.Viewed{View: view, Value: reflect.New(view.Original).Elem()}
+			d.ownExposed = ExposesAddress(view.Original)
 		}
 	}
 	return d
@@ -64,7 +66,7 @@ func (d *itemDecoder) release() {
 		d.item = item.Addr()
 	}
 	if d.own.View != nil {
-		d.own.Value = Renew(d.own.Value, exposed)
+		d.own.Value = Renew(d.own.Value, d.ownExposed)
 	}
 }
 

@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"bytes"
+	"fmt"
 	"reflect"
 	"slices"
 	"strconv"
@@ -25,6 +27,12 @@ import (
 const PatchStep = "patch"
 
 const lengthStep = "#"
+
+// Beyond these sizes, a patch could cost more than the whole argument in CBOR, or exceed a limit that the argument fits.
+const (
+	maxPatchValue = 256
+	maxPatch      = 1 << 20
+)
 
 // isSingleValue reports whether a patch can hold the values of p. JSON must carry all of them, and they must usually be short.
 func (p *Plan) isSingleValue() bool {
@@ -60,19 +68,22 @@ func (d *differ) appendSteps(line []byte) []byte {
 // patchValue records that the current part is now v.
 func (d *differ) patchValue(p *Plan, v reflect.Value) {
 	d.patch = append(d.appendSteps(d.patch), '\'')
+	start, target := len(d.patch), reflect.Indirect(v)
 	switch {
 	case p.form == scalarForm && v.CanInt():
 		d.patch = strconv.AppendInt(d.patch, v.Int(), 10)
-	case p.isSingleValue():
+	case !p.isSingleValue(), target.Kind() == reflect.String && target.Len() > maxPatchValue:
+		d.failed = true
+	default:
 		m, err := p.MirrorOf(v)
 		if err == nil {
 			d.patch, err = codec.JSON{}.Append(d.patch, cborext.Verbatim{Value: m}) // which rejects invalid UTF-8
 		}
-		d.failed = d.failed || err != nil
-	default:
-		d.failed = true
+		hasLongEscapes := bytes.Contains(d.patch[start:], []byte(`\u`))
+		d.failed = d.failed || err != nil || len(d.patch)-start > maxPatchValue || hasLongEscapes
 	}
 	d.patch = append(d.patch, '\n')
+	d.failed = d.failed || len(d.patch) > maxPatch
 }
 
 // patchLength states the length of the current list, if the patch has changes of its elements from the offset start on.
@@ -84,53 +95,84 @@ func (d *differ) patchLength(start, length int) {
 	}
 }
 
-// ApplyLine assigns to v the change in a line of a patch, which lacks its first step. The line comes from another program, so one
+// An Assignment is a change that has been checked. The zero value changes nothing.
+type Assignment struct {
+	target, value reflect.Value
+	number        int64 // replaces a missing value, because most changes are IDs
+}
+
+// Apply makes the change.
+func (a *Assignment) Apply() {
+	if a.value.IsValid() {
+		a.target.Set(a.value)
+	} else if a.target.IsValid() {
+		a.target.SetInt(a.number)
+	}
+}
+
+// ParseLine returns the change of v in a line of a patch, which lacks its first step. The line comes from another program, so one
 // that does not fit is an error.
-func (p *Plan) ApplyLine(v reflect.Value, line string) error {
+func (p *Plan) ParseLine(v reflect.Value, line string) (Assignment, error) {
+	a, misfit := p.parseLine(v, line)
+	if misfit != nil {
+		steps, _, _ := strings.Cut(line, ",'") // the value may be a secret
+		return a, fmt.Errorf("%s: %w", strings.NewReplacer("*,", "", ",", ".").Replace(steps), misfit.mismatch())
+	}
+	return a, nil
+}
+
+// parseLine returns the plan of the part that the line does not fit, if any.
+func (p *Plan) parseLine(v reflect.Value, line string) (a Assignment, misfit *Plan) {
 	for {
 		if p.form == boxedForm {
 			p = p.elem
 		}
 		if text, isValue := strings.CutPrefix(line, "'"); isValue {
-			return p.assign(v, text)
+			return p.parseValue(v, text)
 		}
 		step, rest, ok := strings.Cut(line, ",")
 		switch line = rest; {
 		case !ok:
-			return p.mismatch()
+			return a, p
 		case p.form == structForm:
 			f := p.fieldWithKey(step)
 			if f == nil {
-				return nil // only a newer provider has that field
+				return a, nil // only a newer provider has that field
 			}
 			p, v = f.plan, v.Field(f.index)
 		case p.form == pointerForm && !v.IsNil():
 			p, v = p.elem, v.Elem()
 		case p.form != sliceForm && p.form != arrayForm:
-			return p.mismatch()
+			return a, p
 		case step == lengthStep && line == "'"+strconv.Itoa(v.Len()):
-			return nil
+			return a, nil
 		default:
 			i, ok := indexIn(v, step)
 			if !ok {
-				return p.mismatch()
+				return a, p
 			}
 			p, v = p.elem, v.Index(i)
 		}
 	}
 }
 
-// assign sets v to the value whose mirror has the given JSON.
-func (p *Plan) assign(v reflect.Value, text string) error {
-	if p.form == scalarForm && v.CanInt() && v.CanSet() { // most changes are IDs
+// parseValue returns the assignment to v of the value whose mirror has the given JSON.
+func (p *Plan) parseValue(v reflect.Value, text string) (a Assignment, misfit *Plan) {
+	if !v.CanSet() || !p.isSingleValue() {
+		return a, p
+	}
+	if p.form == scalarForm && v.CanInt() {
 		if n, err := strconv.ParseInt(text, 10, 64); err == nil && !v.OverflowInt(n) {
-			v.SetInt(n)
-			return nil
+			return Assignment{target: v, number: n}, nil
 		}
 	}
 	m := reflect.New(p.mirror)
-	if (codec.JSON{}).Decode([]byte(text), m.Interface()) != nil {
-		return p.mismatch()
+	err := codec.JSON{}.Decode([]byte(text), m.Interface())
+	if a.target, a.value = v, m.Elem(); err == nil && p.original != p.mirror {
+		a.value, err = p.converted(p.original, m.Elem(), conversion{})
 	}
-	return p.replace(v, m.Elem())
+	if err != nil {
+		return Assignment{}, p
+	}
+	return a, nil
 }

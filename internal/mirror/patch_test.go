@@ -83,9 +83,11 @@ func TestPatches(t *testing.T) {
 		patched, edited := newRecord(), newRecord()
 		edit(edited)
 		for line := range strings.Lines(want) {
-			if err := planFor[*record, *recordMirror](t).ApplyLine(reflect.ValueOf(patched), line[len("1,"):len(line)-1]); err != nil {
+			change, err := planFor[*record, *recordMirror](t).ParseLine(reflect.ValueOf(patched), line[len("1,"):len(line)-1])
+			if err != nil {
 				t.Errorf("%q: %v", line, err)
 			}
+			change.Apply()
 		}
 		if !reflect.DeepEqual(patched, edited) {
 			t.Errorf("%q gives %+v, want %+v", want, patched, edited)
@@ -97,6 +99,9 @@ func TestChangesThatNoPatchDescribes(t *testing.T) {
 	for name, edit := range map[string]func(*record){
 		"NaN":              func(r *record) { r.Rate = math.NaN() },
 		"invalid UTF-8":    func(r *record) { r.Name = "\xff" },
+		"a long string":    func(r *record) { r.Name = masked(strings.Repeat("a", 257)) },
+		"a long number":    func(r *record) { r.Sum.Lsh(big.NewInt(1), 1000) },
+		"a long escape":    func(r *record) { r.Name = "\x01" },
 		"appended":         func(r *record) { r.Pairs = append(r.Pairs, pair{}) },
 		"swapped structs":  func(r *record) { r.Pairs[0], r.Pairs[1] = r.Pairs[1], r.Pairs[0] },
 		"swapped pointers": func(r *record) { r.Links[0], r.Links[1] = r.Links[1], r.Links[0] },
@@ -116,13 +121,14 @@ func TestLinesThatDoNotFit(t *testing.T) {
 	plan := planFor[*record, *recordMirror](t)
 	for _, line := range []string{
 		"", "*,id,", "*,id,'128", `*,id,'"a"`, "*,id,a,'1", "*,at,*,'1", "*,pairs,#,'3", "*,pairs,2,a,'1", "*,pairs,-1,a,'1", "*,tags,a,a,'1", "'null",
+		"*,pairs,'[]",
 	} {
 		v := newRecord()
-		if err := plan.ApplyLine(reflect.ValueOf(v), line); err == nil || !reflect.DeepEqual(v, newRecord()) {
+		if _, err := plan.ParseLine(reflect.ValueOf(v), line); err == nil || !reflect.DeepEqual(v, newRecord()) {
 			t.Errorf("%q: got %v and %+v", line, err, v)
 		}
 	}
-	if err := plan.ApplyLine(reflect.ValueOf(newRecord()), "*,newer,0,'1"); err != nil {
+	if _, err := plan.ParseLine(reflect.ValueOf(newRecord()), "*,newer,0,'1"); err != nil {
 		t.Errorf("a field that only the provider has: %v", err)
 	}
 }

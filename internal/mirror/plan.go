@@ -59,6 +59,9 @@ type Plan struct {
 	// verified is set if a value is decoded again before it is sent; see [Plan.verify]. trusted says that it would always pass.
 	verified, trusted bool
 
+	// needsCopy is set if a marshal method has a pointer receiver. It might write to the program's value, as to a cache.
+	needsCopy bool
+
 	view      mirrorhook.View
 	needsView bool
 }
@@ -178,6 +181,7 @@ func (known planner) planParts(p *Plan) (err error) {
 		isImmutable := t == timeType || isPlainData(t) && t.Comparable()
 		p.shared = p.form == binaryForm || !isImmutable
 		p.verified, p.trusted = isPlainData(t), isUUID(t)
+		p.needsCopy = marshalsByPointer(t)
 	case structForm:
 		return known.planFields(p)
 	case mapForm:

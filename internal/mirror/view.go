@@ -18,7 +18,7 @@ func (p *Plan) View() *mirrorhook.View {
 
 // isIdentity reports whether each value is its own mirror. A recursive type never is, so the recursion ends.
 func (p *Plan) isIdentity() bool {
-	if p.original != p.mirror || p.view.Accepts != nil || p.view.ReadsJSON {
+	if p.original != p.mirror || p.view.Accepts != nil || p.view.ReadsJSON || p.view.IsCopied {
 		return false
 	}
 	for _, f := range p.fields {
@@ -33,16 +33,17 @@ func (p *Plan) isIdentity() bool {
 func (p *Plan) describeView() {
 	view, t := &p.view, traits.Of(p.mirror)
 	view.Original, view.Mirror, view.Converter = p.original, p.mirror, p
-	view.IsCopied = p.form == binaryForm || p.form == boxedForm || p.carrier > 0
-	view.ReadsJSON = p.form == encodedForm && t.Own.Has(traits.ReadsJSON) && !t.Own.Has(traits.CBORForm)
+	view.IsCopied = p.form == binaryForm || p.form == boxedForm || p.carrier > 0 || p.needsCopy
+	view.ReadsJSON = p.form == encodedForm && !view.IsCopied && t.Own.Has(traits.ReadsJSON) && !t.Own.Has(traits.CBORForm)
 	// Package outgoing searches a value for parts with these traits, which it can do only in a mirror.
 	const searched = traits.ReadsJSON | traits.Number | traits.Interface | traits.Fieldless
-	isOpaque := view.IsCopied || p.form == encodedForm
+	isOpaque := view.IsCopied || p.form == encodedForm || p.avoidsCopy()
 	switch {
 	case !view.ReadsJSON && (isOpaque && t.All.Has(searched) || t.Own.Has(traits.ReadsJSON)):
 		view.Accepts = func(reflect.Value) bool { return false }
 	case view.IsCopied:
-	case p.original == timeType, p.verified && !p.trusted, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm:
+	case p.original == timeType, p.verified && !p.trusted, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm,
+		p.avoidsCopy():
 		view.Accepts = p.isSentAsItIs
 	}
 }
@@ -61,7 +62,9 @@ func buildViews(plans ...*Plan) {
 }
 
 func (p *Plan) linkView() {
-	p.view.Elem = p.elem.View()
+	if !p.avoidsCopy() {
+		p.view.Elem = p.elem.View()
+	}
 	if p.form == structForm {
 		p.view.Fields = make([]mirrorhook.Field, p.mirror.NumField())
 	}
@@ -70,12 +73,17 @@ func (p *Plan) linkView() {
 	}
 }
 
+// avoidsCopy reports whether p is that of a pointer whose target must be encoded in place, although its view would copy it.
+func (p *Plan) avoidsCopy() bool { return p.isOwnMirror() && p.elem.needsCopy }
+
 // isSentAsItIs reports whether [Plan.ToMirror] would neither reject nor alter v, apart from the parts that have their own view.
 func (p *Plan) isSentAsItIs(v reflect.Value) bool {
 	switch {
 	case p.original == timeType:
 		t, _ := reflect.TypeAssert[time.Time](v)
 		return hasWholeMinutes(t)
+	case p.form == pointerForm:
+		return v.IsNil() || p.elem.isSentAsItIs(v.Elem())
 	case p.form == anyForm:
 		return isPlainTree(v.Interface(), 0)
 	case p.form == mapForm:
@@ -91,18 +99,17 @@ func (p *Plan) isSentAsItIs(v reflect.Value) bool {
 
 // isPlainTree reports whether [convertAny] accepts x. It gives up on a deep tree, which may be a cycle.
 func isPlainTree(x any, depth int) bool {
-	const maxTreeDepth = 32
 	switch x := x.(type) {
 	case []any:
 		for _, elem := range x {
-			if depth == maxTreeDepth || !isPlainTree(elem, depth+1) {
+			if depth == mirrorhook.MaxDepth || !isPlainTree(elem, depth+1) {
 				return false
 			}
 		}
 		return x != nil
 	case map[string]any:
 		for _, elem := range x {
-			if depth == maxTreeDepth || !isPlainTree(elem, depth+1) {
+			if depth == mirrorhook.MaxDepth || !isPlainTree(elem, depth+1) {
 				return false
 			}
 		}

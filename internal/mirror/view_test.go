@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -122,6 +123,52 @@ func TestViewCoversRealModels(t *testing.T) {
 		if err := codec.Raw(c, direct).DecodeResult(viewed(t, &got)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v, want %+v", c.Name(), got, err, want)
 		}
+	}
+}
+
+// A lazy writes to itself when it is marshaled.
+type lazy struct{ cache *string }
+
+func (l *lazy) MarshalText() ([]byte, error) {
+	l.cache = new("text")
+	return []byte(*l.cache), nil
+}
+
+func (*lazy) UnmarshalText([]byte) error { return nil }
+
+// Goroutines may share an argument. What a pointer points to must not be copied, because it may have a lock.
+func TestViewRunsMethodsOnACopyUnlessItHasAPointer(t *testing.T) {
+	type lazies struct {
+		Value   lazy
+		Pointer *lazy
+	}
+	type laziesMirror lazies
+	v := lazies{Pointer: new(lazy)}
+	data, err := codec.JSON{}.Append(nil, &mirrorhook.Viewed{View: planFor[lazies, laziesMirror](t).View(), Value: reflect.ValueOf(&v).Elem()})
+	if string(data) != `{"Value":"text","Pointer":"text"}` || v.Value.cache != nil || v.Pointer.cache == nil {
+		t.Errorf("got %s, %v, and %+v", data, err, v)
+	}
+}
+
+func TestViewGivesUpOnACycleEarly(t *testing.T) {
+	v := &model{Name: masked(strings.Repeat("a", 1000)), ByID: map[ulid.ULID]*model{}}
+	v.ByID[ulid.ULID{}] = &model{ByID: map[ulid.ULID]*model{{}: v}}
+	buf := make([]byte, 0, 1<<20)
+	_, err := codec.JSON{}.Append(buf, viewed(t, v))
+	if written := len(bytes.TrimRight(buf[:cap(buf)], "\x00")); err == nil || written > 20_000 {
+		t.Errorf("got %v after %d bytes", err, written)
+	}
+}
+
+func TestViewDeclinesAScalarForAnUnexportedEmbeddedStruct(t *testing.T) {
+	type (
+		outer       struct{ pair }
+		outerMirror struct{ Pair pairMirror }
+	)
+	var got outer
+	dst := &mirrorhook.Viewed{View: planFor[outer, outerMirror](t).View(), Value: reflect.ValueOf(&got).Elem()}
+	if err := codec.Raw(codec.JSON{}, []byte(`{"Pair":"a"}`)).DecodeResult(dst); err == nil {
+		t.Error("a string was accepted")
 	}
 }
 

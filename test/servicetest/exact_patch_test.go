@@ -3,6 +3,7 @@ package servicetest
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -106,5 +108,98 @@ func TestStreamSendsItsArgumentsAsTheyWereGiven(t *testing.T) {
 			wantEqual(t, "the name", m.Sponsor.Name, "ada")
 			break
 		}
+	})
+}
+
+// These are two versions of a struct, with the types that the generator would write for them.
+type (
+	narrow struct {
+		Name string
+		ID   int8
+	}
+	wide struct {
+		Name string
+		ID   int
+	}
+	savedOutput[T any] struct {
+		Result  int        `json:"result"`
+		Arg1    *T         `json:"arg1,omitzero"`
+		Changed [][]string `json:"changed,omitzero"`
+	}
+	narrowMirror struct {
+		Name string `json:"name"`
+		ID   int8   `json:"id"`
+	}
+	wideMirror struct {
+		Name string `json:"name"`
+		ID   int    `json:"id"`
+	}
+)
+
+func TestPatchThatDoesNotFitChangesNothing(t *testing.T) {
+	const (
+		provided mpreg.Def[func(context.Context, *wideMirror) (savedOutput[wideMirror], error)]     = "save"
+		called   mpreg.Def[func(context.Context, *narrowMirror) (savedOutput[narrowMirror], error)] = "save"
+	)
+	register := func(s *mpreg.Server) error {
+		return exact.Register(provided, s, func(_ context.Context, w *wide) (int, error) {
+			w.Name, w.ID = "ada", 1000
+			return 1, nil
+		}, nil)
+	}
+	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
+		arg, result := new(narrow), 0
+		err := exact.Call(ctx, called, nil, []any{&arg}, &result)
+		wantText(t, err, "args[0]: id: the provider reports a change that does not fit int8")
+		wantEqual(t, "the argument and the result", []any{*arg, result}, []any{narrow{}, 0})
+	})
+}
+
+// An inlineKey points into itself once it is decoded.
+type inlineKey struct {
+	inline [8]byte
+	data   []byte
+}
+
+func (k inlineKey) MarshalBinary() ([]byte, error) { return k.data, nil }
+
+func (k inlineKey) Equal(other inlineKey) bool { return string(k.data) == string(other.data) }
+
+func (k *inlineKey) UnmarshalBinary(data []byte) error {
+	k.data = append(k.inline[:0], data...)
+	return nil
+}
+
+func TestValuesThatPointIntoThemselvesOutliveTheCall(t *testing.T) {
+	type mirrors = func(yield func([]byte, error) bool)
+	const keep mpreg.Def[func(context.Context, []byte, mirrors) mirrors] = "keep"
+	keys := func(yield func(inlineKey, error) bool) {
+		_ = yield(inlineKey{data: []byte("one")}, nil) && yield(inlineKey{data: []byte("two")}, nil)
+	}
+	var provided []inlineKey
+	register := func(s *mpreg.Server) error {
+		provided = nil
+		return exact.Register(keep, s, func(_ context.Context, first inlineKey, rest iter.Seq2[inlineKey, error]) iter.Seq2[inlineKey, error] {
+			provided = append(provided, first)
+			for k := range rest {
+				provided = append(provided, k)
+			}
+			return keys
+		}, nil)
+	}
+	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
+		first, rest := inlineKey{data: []byte("zero")}, iter.Seq2[inlineKey, error](keys)
+		var stream iter.Seq2[inlineKey, error]
+		testkit.Must(t, exact.Call(ctx, keep, nil, []any{&first, &rest}, &stream))
+		var kept []inlineKey
+		for k, err := range stream {
+			testkit.Must(t, err)
+			kept = append(kept, k)
+		}
+		var texts []string
+		for _, k := range slices.Concat(provided, kept) {
+			texts = append(texts, string(k.data))
+		}
+		wantEqual(t, "the keys", texts, []string{"zero", "one", "two", "one", "two"})
 	})
 }

@@ -21,7 +21,7 @@ type View struct {
 
 	Accepts func(v reflect.Value) bool // reports whether the encoder may write v; nil if it always may
 
-	IsCopied  bool // the mirror has another structure, so the codecs convert this part
+	IsCopied  bool // the codecs convert this part, as they must if its mirror has another structure
 	ReadsJSON bool // the type decodes itself from JSON, of which CBOR may change anything but a plain string
 
 	// Sources and Targets hold what package codec derives from the view, for JSON and for CBOR.
@@ -47,6 +47,10 @@ type Viewed struct {
 	View  *View
 	Value reflect.Value
 }
+
+// MaxDepth limits the nesting of a value that is encoded through a view. A deeper one may have a cycle, which the conversion to its
+// mirror finds without writing the same parts again and again.
+const MaxDepth = 24
 
 // ErrNeedsMirror is the error with which a codec declines a [Viewed].
 var ErrNeedsMirror = errors.New("the value must be converted to or from its mirror")
