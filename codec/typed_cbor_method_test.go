@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 // These keep their input, and append to it.
@@ -59,7 +60,7 @@ func TestMethodsGetTheirOwnCopyOfCBOR(t *testing.T) {
 func TestTimesInCBORNeedNoAllocation(t *testing.T) {
 	var times any = make([]time.Time, 100)
 	buf := make([]byte, 0, 1<<12)
-	if n := testing.AllocsPerRun(10, func() { _, _ = codec.CBOR{}.Append(buf, times) }); n > 1 {
+	if n := allocs.PerRun(t, 10, func() { _, _ = codec.CBOR{}.Append(buf, times) }); n > 1 {
 		t.Errorf("100 times take %.0f allocations", n)
 	}
 }

@@ -31,7 +31,10 @@ func TestBoundStreamLeavesKeptItemsAlone(t *testing.T) {
 	c := mpregtest.NewCluster(t, 1)
 	testkit.Must(t, documents.Register(c.Node(0).Server(), func(context.Context) iter.Seq2[keptDocument, error] {
 		return func(yield func(keptDocument, error) bool) {
-			for i := 0; i < count && yield(keptDocument{[]byte(text(i))}, nil); i++ {
+			for i := range count {
+				if !yield(keptDocument{[]byte(text(i))}, nil) {
+					return
+				}
 			}
 		}
 	}, nil))

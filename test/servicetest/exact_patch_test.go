@@ -1,6 +1,7 @@
 package servicetest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"iter"
@@ -163,7 +164,7 @@ type inlineKey struct {
 
 func (k inlineKey) MarshalBinary() ([]byte, error) { return k.data, nil }
 
-func (k inlineKey) Equal(other inlineKey) bool { return string(k.data) == string(other.data) }
+func (k inlineKey) Equal(other inlineKey) bool { return bytes.Equal(k.data, other.data) }
 
 func (k *inlineKey) UnmarshalBinary(data []byte) error {
 	k.data = append(k.inline[:0], data...)

@@ -41,8 +41,8 @@ type Field struct {
 	View  *View
 }
 
-// A *Viewed can be given to JSON and CBOR as a value, and to DecodeArgument and DecodeResult as a destination, which must be zero.
-// Any error then means only that the caller must use the mirror.
+// Viewed is a value with its view. JSON and CBOR can encode a pointer to it, and DecodeArgument and DecodeResult can decode into
+// one whose value is zero. Any error then means only that the caller must use the mirror.
 type Viewed struct {
 	View  *View
 	Value reflect.Value
