@@ -78,10 +78,11 @@ func (c *Client) decodeViewed(v Value, out *mirrorhook.Viewed, fn string) error 
 func (c *Client) streamValues(ctx context.Context, fn string, args []any, t reflect.Type, view *mirrorhook.View) hook.Items {
 	return func(yield func(reflect.Value, error) bool) {
 		item := &mirrorhook.Viewed{View: view, Value: reflect.New(t).Elem()}
-		out, exposed := item.Value.Addr().Interface(), gofunc.ExposesAddress(t)
+		out, sent := item.Value.Addr().Interface(), t
 		if view != nil {
-			out = item
+			out, sent = item, view.Mirror
 		}
+		exposed := gofunc.ExposesAddress(sent)
 		client, form := *c, c.formOf(fn)
 		client.call.reuseItems = gofunc.DecodesPrivately(Value{}, out) // an item may come in JSON, whatever the codec
 		for v, err := range client.Stream(ctx, fn, args...) {

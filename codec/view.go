@@ -65,8 +65,12 @@ func (made viewSources) of(mirror *source, view *mirrorhook.View) *source {
 
 func (made viewSources) setField(f *sourceField, own mirrorhook.Field) {
 	f.source, f.index = made.of(f.source, own.View), []int{own.Index}
-	if f.isZero != nil && own.View != nil && own.View.Original != own.View.Mirror {
+	switch isZero := f.isZero; {
+	case isZero == nil || own.View == nil:
+	case own.View.Original != own.View.Mirror:
 		f.isZero = own.View.HasZeroMirror
+	case own.View.IsCopied: // its method IsZero gets a copy too
+		f.isZero = func(v reflect.Value) bool { return isZero(reflect.ValueOf(v.Interface())) }
 	}
 }
 

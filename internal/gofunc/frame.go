@@ -3,6 +3,7 @@ package gofunc
 import (
 	"context"
 	"reflect"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 )
@@ -52,7 +53,7 @@ func (f *Func) release(fr *frame) {
 	}
 	if fr.method != nil {
 		for i := range f.params {
-			f.resetArgument(fr.method, i, f.method.exposed[i])
+			f.resetArgument(fr.method, i, slices.Contains(f.exposed, i))
 		}
 		fr.method.viewed = mirrorhook.Viewed{}
 	}

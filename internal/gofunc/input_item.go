@@ -17,8 +17,7 @@ type itemDecoder struct {
 	arrays arrayMeter
 
 	// own is the item for a method, whose mirror is item. Its View is nil if there is no such second variable.
-	own        mirrorhook.Viewed
-	ownExposed bool // application code may see its address
+	own mirrorhook.Viewed
 }
 
 func (s *inputStream) newDecoder() *itemDecoder {
@@ -26,7 +25,6 @@ func (s *inputStream) newDecoder() *itemDecoder {
 	if m := s.f.method; m != nil {
 		if view := m.Params[s.f.input.index].Plan.Item().View(); view != nil && view.Original != view.Mirror {
 			d.own = mirrorhook.Viewed{View: view, Value: reflect.New(view.Original).Elem()}
-			d.ownExposed = ExposesAddress(view.Original)
 		}
 	}
 	return d
@@ -66,7 +64,7 @@ func (d *itemDecoder) release() {
 		d.item = item.Addr()
 	}
 	if d.own.View != nil {
-		d.own.Value = Renew(d.own.Value, d.ownExposed)
+		d.own.Value = Renew(d.own.Value, exposed)
 	}
 }
 

@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
@@ -28,7 +27,7 @@ const PatchStep = "patch"
 
 const lengthStep = "#"
 
-// Beyond these sizes, a patch could cost more than the whole argument in CBOR, or exceed a limit that the argument fits.
+// Beyond these sizes, or with escapes, a patch could cost more than the whole argument in CBOR, or exceed a limit that the argument fits.
 const (
 	maxPatchValue = 256
 	maxPatch      = 1 << 20
@@ -79,8 +78,8 @@ func (d *differ) patchValue(p *Plan, v reflect.Value) {
 		if err == nil {
 			d.patch, err = codec.JSON{}.Append(d.patch, cborext.Verbatim{Value: m}) // which rejects invalid UTF-8
 		}
-		hasLongEscapes := bytes.Contains(d.patch[start:], []byte(`\u`))
-		d.failed = d.failed || err != nil || len(d.patch)-start > maxPatchValue || hasLongEscapes
+		hasEscapes := slices.Contains(d.patch[start:], '\\')
+		d.failed = d.failed || err != nil || len(d.patch)-start > maxPatchValue || hasEscapes
 	}
 	d.patch = append(d.patch, '\n')
 	d.failed = d.failed || len(d.patch) > maxPatch

@@ -69,7 +69,7 @@ func TestPatches(t *testing.T) {
 	for want, edit := range map[string]func(*record){
 		"":                                       func(*record) {},
 		"1,*,id,'-7\n1,*,rate,'0.5\n":            func(r *record) { r.ID, r.Rate = -7, 0.5 },
-		"1,*,name,'\"a,'\\n\"\n":                 func(r *record) { r.Name = "a,'\n" },
+		"1,*,name,'\"a,'é\"\n":                   func(r *record) { r.Name = "a,'é" },
 		"1,*,at,'\"2026-03-14T09:26:53Z\"\n":     func(r *record) { r.At = &at },
 		"1,*,sum,'12\n":                          func(r *record) { r.Sum.SetInt64(12) },
 		"1,*,pairs,#,'2\n1,*,pairs,1,a,'9\n":     func(r *record) { r.Pairs[1].A = 9 },
@@ -101,7 +101,7 @@ func TestChangesThatNoPatchDescribes(t *testing.T) {
 		"invalid UTF-8":    func(r *record) { r.Name = "\xff" },
 		"a long string":    func(r *record) { r.Name = masked(strings.Repeat("a", 257)) },
 		"a long number":    func(r *record) { r.Sum.Lsh(big.NewInt(1), 1000) },
-		"a long escape":    func(r *record) { r.Name = "\x01" },
+		"an escape":        func(r *record) { r.Name = "\n" },
 		"appended":         func(r *record) { r.Pairs = append(r.Pairs, pair{}) },
 		"swapped structs":  func(r *record) { r.Pairs[0], r.Pairs[1] = r.Pairs[1], r.Pairs[0] },
 		"swapped pointers": func(r *record) { r.Links[0], r.Links[1] = r.Links[1], r.Links[0] },

@@ -134,12 +134,17 @@ func (l *lazy) MarshalText() ([]byte, error) {
 	return []byte(*l.cache), nil
 }
 
+func (l *lazy) IsZero() bool {
+	l.cache = new("asked")
+	return false
+}
+
 func (*lazy) UnmarshalText([]byte) error { return nil }
 
 // Goroutines may share an argument. What a pointer points to must not be copied, because it may have a lock.
 func TestViewRunsMethodsOnACopyUnlessItHasAPointer(t *testing.T) {
 	type lazies struct {
-		Value   lazy
+		Value   lazy `json:",omitzero"`
 		Pointer *lazy
 	}
 	type laziesMirror lazies
@@ -147,6 +152,28 @@ func TestViewRunsMethodsOnACopyUnlessItHasAPointer(t *testing.T) {
 	data, err := codec.JSON{}.Append(nil, &mirrorhook.Viewed{View: planFor[lazies, laziesMirror](t).View(), Value: reflect.ValueOf(&v).Elem()})
 	if string(data) != `{"Value":"text","Pointer":"text"}` || v.Value.cache != nil || v.Pointer.cache == nil {
 		t.Errorf("got %s, %v, and %+v", data, err, v)
+	}
+}
+
+func TestViewRejectsWhatItsMirrorWould(t *testing.T) {
+	type (
+		grown       struct{ A, Added int }
+		grownMirror struct {
+			_ struct{} `mirrors:"net.Grown" mpreg:"standard"`
+			A int
+		}
+	)
+	view := planFor[grown, grownMirror](t).View()
+	for v, fits := range map[grown]bool{{A: 1}: true, {Added: 1}: false} {
+		if _, err := (codec.CBOR{}).Append(nil, &mirrorhook.Viewed{View: view, Value: reflect.ValueOf(v)}); (err == nil) != fits {
+			t.Errorf("%+v: got %v", v, err)
+		}
+	}
+	// The mirror then gets a zero variable.
+	var got pair
+	dst := &mirrorhook.Viewed{View: planFor[pair, pairMirror](t).View(), Value: reflect.ValueOf(&got).Elem()}
+	if err := codec.Raw(codec.JSON{}, []byte(`{"a":1,"b":"x"}`)).DecodeResult(dst); err == nil || got != (pair{}) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/hook/mirrorhook"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
@@ -45,6 +46,13 @@ func TestExactCallsEqualDirectCalls(t *testing.T) {
 type copying struct{ codec.Codec }
 
 func (c copying) Name() string { return "copying-" + c.Codec.Name() }
+
+func (c copying) Append(dst []byte, v any) ([]byte, error) {
+	if _, ok := v.(*mirrorhook.Viewed); ok {
+		panic("a custom codec has got a view")
+	}
+	return c.Codec.Append(dst, v)
+}
 
 // The codecs usually read and write a program's own values. A mirror is the reference for that, and is itself checked against
 // direct calls. The interceptor also makes all changes come back without a patch.
