@@ -86,7 +86,7 @@ func (d *differ) hasOnlyEdits(elem *Plan, v, m reflect.Value, marks []int) bool 
 
 // hasOtherData reports whether v differs from the mirror m in a part that shares no memory.
 func (p *Plan) hasOtherData(v, m reflect.Value) bool {
-	if p.form == scalarForm || p.form == encodedForm && !p.shared {
+	if p.isImmutable() {
 		return !p.isUnchanged(v, m)
 	}
 	for i := range p.fields {
