@@ -83,9 +83,9 @@ func (c *Client) streamValues(ctx context.Context, fn string, args []any, t refl
 			out, sent = item, view.Mirror
 		}
 		exposed := gofunc.ExposesAddress(sent)
-		client, form := *c, c.formOf(fn)
-		client.call.reuseItems = gofunc.DecodesPrivately(Value{}, out) // an item may come in JSON, whatever the codec
-		for v, err := range client.Stream(ctx, fn, args...) {
+		form := c.formOf(fn)
+		private := gofunc.DecodesPrivately(Value{}, out) // an item may come in JSON, whatever the codec
+		for v, err := range c.stream(ctx, fn, args, private) {
 			if err == nil {
 				err = c.decodeResult(v, out, fn, fn, form)
 			}

@@ -15,6 +15,18 @@ import (
 // ExposesAddress reports whether decoding into a variable of type t can give application code a
 // pointer into that variable, as the receiver of a method such as UnmarshalJSON.
 func ExposesAddress(t reflect.Type) bool {
+	exposes, ok := exposingTypes.Load(t)
+	if !ok {
+		exposes = hasPointerMethods(t)
+		exposingTypes.Add(t, exposes)
+	}
+	return exposes
+}
+
+// exposingTypes caches ExposesAddress.
+var exposingTypes typemap.Map[bool]
+
+func hasPointerMethods(t reflect.Type) bool {
 	seen := make(map[reflect.Type]bool)
 	var exposes func(reflect.Type) bool
 	exposes = func(t reflect.Type) bool {

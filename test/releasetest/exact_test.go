@@ -62,7 +62,7 @@ func exactSource(t *testing.T) string {
 	testkit.Must(t, err)
 	for _, file := range files {
 		name := filepath.Base(file)
-		needsToday := strings.Contains(name, "graph")
+		needsToday := strings.Contains(name, "graph") || name == "cost_test.go"
 		if needsToday || name == "doc.go" || name == "oracle_test.go" || strings.HasSuffix(name, "_mpreg.go") {
 			continue
 		}
