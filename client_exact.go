@@ -51,11 +51,11 @@ func (e *exactCaller) Stream(ctx context.Context, fn string, args []any, item re
 }
 
 // formOf returns the form in which the results of fn may arrive. A generated client has the right types in any case.
-func (c *Client) formOf(fn string) graphtype.Form {
+func (c *Client) formOf(fn string, fromExact bool) graphtype.Form {
 	if c.call.exact {
 		return graphtype.Form{}
 	}
-	return graphtype.Form{Method: mirror.MethodOf(fn, nil)}
+	return graphtype.Form{Method: mirror.MethodOf(fn, nil), FromExact: fromExact}
 }
 
 // decodeViewed is [Client.decodeResult] for a view.
@@ -83,7 +83,7 @@ func (c *Client) streamValues(ctx context.Context, fn string, args []any, t refl
 			out, sent = item, view.Mirror
 		}
 		exposed := gofunc.ExposesAddress(sent)
-		form := c.formOf(fn)
+		form := c.formOf(fn, false)
 		private := gofunc.DecodesPrivately(Value{}, out) // an item may come in JSON, whatever the codec
 		for v, err := range c.stream(ctx, fn, args, private) {
 			if err == nil {
@@ -96,7 +96,7 @@ func (c *Client) streamValues(ctx context.Context, fn string, args []any, t refl
 			if !yield(item.Value, nil) {
 				return
 			}
-			if item.Value = gofunc.Renew(item.Value, exposed); exposed && view == nil {
+			if item.With(gofunc.Renew(item.Value, exposed)); exposed && view == nil {
 				out = item.Value.Addr().Interface()
 			}
 		}

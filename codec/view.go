@@ -9,21 +9,9 @@ import (
 
 // The source and the target of a [mirrorhook.View] are those of its mirror, with the types and field indexes of the original.
 
-func codecIndex(inCBOR bool) int {
-	if inCBOR {
-		return 1
-	}
-	return 0
-}
-
 // viewed appends what the mirror of x would be encoded as.
 func (e encoder) viewed(dst []byte, x *mirrorhook.Viewed, depthLeft int) ([]byte, error) {
-	cache := &x.View.Sources[codecIndex(e.inCBOR)]
-	s, ok := cache.Load().(*source)
-	if !ok {
-		s = make(viewSources).of(sourceOf(x.View.Mirror, e.inCBOR), x.View)
-		cache.Store(s)
-	}
+	s := mirrorhook.Derive(x.View, e.inCBOR, false, func() *source { return make(viewSources).of(sourceOf(x.View.Mirror, e.inCBOR), x.View) })
 	return e.value(dst, s, x.Value, min(depthLeft, mirrorhook.MaxDepth), true)
 }
 
@@ -86,12 +74,9 @@ func (v Value) decodeViewed(dst *mirrorhook.Viewed, mode decodeMode) error {
 	default:
 		return mirrorhook.ErrNeedsMirror
 	}
-	cache := &dst.View.Targets[codecIndex(e.inCBOR)]
-	t, ok := cache.Load().(*target)
-	if !ok {
-		t = make(viewTargets).of(targetsOf(e.inCBOR).of(dst.View.Mirror), dst.View)
-		cache.Store(t)
-	}
+	t := mirrorhook.Derive(dst.View, e.inCBOR, true, func() *target {
+		return make(viewTargets).of(targetsOf(e.inCBOR).of(dst.View.Mirror), dst.View)
+	})
 	if v.IsNull() || !decodeTarget(v.Bytes(), t, dst.Value, e, mode) {
 		dst.Value.SetZero()
 		return mirrorhook.ErrNeedsMirror

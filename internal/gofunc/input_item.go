@@ -64,7 +64,7 @@ func (d *itemDecoder) release() {
 		d.item = item.Addr()
 	}
 	if d.own.View != nil {
-		d.own.Value = Renew(d.own.Value, exposed)
+		d.own.With(Renew(d.own.Value, exposed))
 	}
 }
 

@@ -69,7 +69,7 @@ func NewProducer(ctx context.Context, seq any, c codec.Codec) *Producer {
 		stopped: make(chan struct{}), ended: make(chan struct{}),
 	}
 	if viewed, ok := seq.(*mirrorhook.Viewed); ok {
-		p.seq, p.viewed.View = reflect.ValueOf(viewed.Value.Interface()), viewed.View.Elem
+		p.seq, p.viewed = reflect.ValueOf(viewed.Value.Interface()), mirrorhook.Viewed{View: viewed.View.Elem}
 	}
 	return p
 }
@@ -218,8 +218,7 @@ func (p *Producer) encode(item any) (_ chunk.Item, err error) {
 func (p *Producer) encodeItem(item any) (_ chunk.Item, err error) {
 	c := p.codec
 	if view := p.viewed.View; view != nil {
-		p.viewed.Value = valueOf(item, view.Original)
-		if buf, v, ok := outgoing.AppendDirect(p.buf[:0], c, &p.viewed); ok {
+		if buf, v, ok := outgoing.AppendDirect(p.buf[:0], c, p.viewed.With(valueOf(item, view.Original))); ok {
 			p.keep(buf)
 			return chunk.Item{Value: v}, nil
 		}

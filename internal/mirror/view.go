@@ -31,21 +31,22 @@ func (p *Plan) isIdentity() bool {
 
 // describeView fills the part of p.view that does not depend on the views of other plans.
 func (p *Plan) describeView() {
-	view, t := &p.view, traits.Of(p.mirror)
-	view.Original, view.Mirror, view.Converter = p.original, p.mirror, p
-	view.IsCopied = p.form == binaryForm || p.form == boxedForm || p.carrier > 0 || p.needsCopy
-	view.ReadsJSON = p.form == encodedForm && !view.IsCopied && t.Own.Has(traits.ReadsJSON) && !t.Own.Has(traits.CBORForm)
+	t := traits.Of(p.mirror)
+	isCopied := p.form == binaryForm || p.form == boxedForm || p.carrier > 0 || p.needsCopy
+	readsJSON := p.form == encodedForm && !isCopied && t.Own.Has(traits.ReadsJSON) && !t.Own.Has(traits.CBORForm)
 	// Package outgoing searches a value for parts with these traits, which it can do only in a mirror.
 	const searched = traits.ReadsJSON | traits.Number | traits.Interface | traits.Fieldless
-	isOpaque := view.IsCopied || p.form == encodedForm || p.avoidsCopy()
+	isOpaque := isCopied || p.form == encodedForm || p.avoidsCopy()
+	hasOpaqueKeys := p.key != nil && p.key.form != scalarForm
+	var accepts func(reflect.Value) bool
 	switch {
-	case !view.ReadsJSON && (isOpaque && t.All.Has(searched) || t.Own.Has(traits.ReadsJSON)):
-		view.Accepts = func(reflect.Value) bool { return false }
-	case view.IsCopied:
-	case p.original == timeType, p.verified && !p.trusted, p.form == anyForm, len(p.added) > 0, p.key != nil && p.key.form != scalarForm,
-		p.avoidsCopy():
-		view.Accepts = p.isSentAsItIs
+	case !readsJSON && (isOpaque && t.All.Has(searched) || t.Own.Has(traits.ReadsJSON)):
+		accepts = func(reflect.Value) bool { return false }
+	case isCopied:
+	case p.original == timeType, p.verified && !p.trusted, p.form == anyForm, len(p.added) > 0, hasOpaqueKeys, p.avoidsCopy():
+		accepts = p.isSentAsItIs
 	}
+	p.view = mirrorhook.View{Original: p.original, Mirror: p.mirror, Converter: p, Accepts: accepts, IsCopied: isCopied, ReadsJSON: readsJSON}
 }
 
 // buildViews gives each of the plans its view. Their parts must be among them, or have one already.
@@ -62,14 +63,15 @@ func buildViews(plans ...*Plan) {
 }
 
 func (p *Plan) linkView() {
-	if !p.avoidsCopy() {
-		p.view.Elem = p.elem.View()
-	}
-	if p.form == structForm {
-		p.view.Fields = make([]mirrorhook.Field, p.mirror.NumField())
-	}
-	for _, f := range p.fields {
-		p.view.Fields[f.mirrorIndex] = mirrorhook.Field{Index: f.index, View: f.plan.View()}
+	switch {
+	case p.form == structForm:
+		fields := make([]mirrorhook.Field, p.mirror.NumField())
+		for _, f := range p.fields {
+			fields[f.mirrorIndex] = mirrorhook.Field{Index: f.index, View: f.plan.View()}
+		}
+		p.view.SetParts(nil, fields)
+	case !p.avoidsCopy():
+		p.view.SetParts(p.elem.View(), nil)
 	}
 }
 

@@ -24,8 +24,27 @@ type View struct {
 	IsCopied  bool // the codecs convert this part, as they must if its mirror has another structure
 	ReadsJSON bool // the type decodes itself from JSON, of which CBOR may change anything but a plain string
 
-	// Sources and Targets hold what package codec derives from the view, for JSON and for CBOR.
-	Sources, Targets [2]atomic.Value
+	derived [2][2]atomic.Value // see Derive
+}
+
+// SetParts completes a view. The views of recursive types refer to each other, so they cannot be built in one step.
+func (v *View) SetParts(elem *View, fields []Field) { v.Elem, v.Fields = elem, fields }
+
+// Derive caches what package codec builds from v for one codec and direction.
+func Derive[T any](v *View, inCBOR, decoding bool, build func() *T) *T {
+	index := func(b bool) int {
+		if b {
+			return 1
+		}
+		return 0
+	}
+	cache := &v.derived[index(inCBOR)][index(decoding)]
+	built, ok := cache.Load().(*T)
+	if !ok {
+		built = build()
+		cache.Store(built)
+	}
+	return built
 }
 
 // A Converter copies values to and from their mirrors.
@@ -46,6 +65,12 @@ type Field struct {
 type Viewed struct {
 	View  *View
 	Value reflect.Value
+}
+
+// With replaces the value of x, as for the next item of a stream, and returns x.
+func (x *Viewed) With(v reflect.Value) *Viewed {
+	x.Value = v
+	return x
 }
 
 // MaxDepth limits the nesting of a value that is encoded through a view. A deeper one may have a cycle, which the conversion to its
