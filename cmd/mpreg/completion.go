@@ -80,7 +80,7 @@ type typedLine struct {
 type suggestion struct{ word, help string }
 
 // accessFlags are needed to ask the cluster for names.
-var accessFlags = []string{"context", "url", "token", "token-file", "ca", "tls-cert", "tls-key"}
+var accessFlags = []string{"context", "url", "token", "token-file", "ca", "tls-cert", "tls-key", "tls-server-name"}
 
 // take reads a word that is complete.
 func (l *typedLine) take(word string) {

@@ -83,6 +83,8 @@ type contextSet struct {
 	CA        *string `name:"ca" placeholder:"FILE" help:"PEM file of CAs to trust instead of the system roots."`
 	TLSCert   *string `placeholder:"FILE" help:"Client certificate for mutual TLS."`
 	TLSKey    *string `placeholder:"FILE" help:"Private key for --tls-cert."`
+
+	TLSServerName *string `placeholder:"NAME" help:"Name to verify in the certificates of nodes, instead of the host of each URL."`
 	format
 }
 
@@ -119,6 +121,7 @@ func (c *contextSet) Run(std stdio) error {
 		override(&saved.CA, c.CA)
 		override(&saved.TLSCert, c.TLSCert)
 		override(&saved.TLSKey, c.TLSKey)
+		override(&saved.TLSServerName, c.TLSServerName)
 		if file.Contexts == nil {
 			file.Contexts = make(map[string]savedContext)
 		}

@@ -15,11 +15,13 @@ type credentials struct {
 	CA        string `name:"ca" aliases:"tls-ca" env:"MPREG_CA,MPREG_TLS_CA" placeholder:"FILE" help:"PEM file of CAs to trust for wss:// instead of the system roots. [$$${env}, $$MPREG_TLS_CA]"`
 	TLSCert   string `env:"MPREG_TLS_CERT" placeholder:"FILE" help:"Client certificate for mutual TLS. [$$${env}]"`
 	TLSKey    string `env:"MPREG_TLS_KEY" placeholder:"FILE" help:"Private key for --tls-cert. [$$${env}]"`
+
+	TLSServerName string `env:"MPREG_TLS_SERVER_NAME" placeholder:"NAME" help:"Name to verify in the certificates of nodes, instead of the host of each URL. [$$${env}]"`
 }
 
 // options returns the options of a client that has these credentials.
 func (c *credentials) options() ([]mpreg.ClientOption, error) {
-	var options []mpreg.ClientOption
+	options := []mpreg.ClientOption{mpreg.WithTLSServerName(strings.TrimSpace(c.TLSServerName))}
 	if token := strings.TrimSpace(c.Token); token != "" { // a secret that comes from a file may end with a new line
 		options = append(options, mpreg.WithToken(token))
 	} else if c.TokenFile != "" {

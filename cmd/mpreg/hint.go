@@ -224,6 +224,7 @@ func (t *target) commandLine(command string, args ...string) string {
 		URL: cmp.Or(inEnvironment("MPREG_URL"), defaultURL()), CA: inEnvironment("MPREG_CA", "MPREG_TLS_CA"),
 		Token: inEnvironment("MPREG_TOKEN"), TokenFile: inEnvironment("MPREG_TOKEN_FILE"),
 		TLSCert: inEnvironment("MPREG_TLS_CERT"), TLSKey: inEnvironment("MPREG_TLS_KEY"),
+		TLSServerName: inEnvironment("MPREG_TLS_SERVER_NAME"),
 	}
 	if t.implied != nil {
 		line, implied = append(line, "--context", t.Context), t.implied

@@ -17,6 +17,7 @@ func ClientFromEnv() (urls string, credentials func(*CommonOptions), err error) 
 	urls = cmp.Or(get("URL"), fmt.Sprintf("ws://127.0.0.1:%d", DefaultPort))
 	token := get("TOKEN")
 	files := Config{TLSCert: get("TLS_CERT"), TLSKey: get("TLS_KEY"), TLSCA: cmp.Or(get("TLS_CA"), get("CA"))}
+	files.TLSServerName = get("TLS_SERVER_NAME")
 	if token == "" {
 		files.TokenFile = get("TOKEN_FILE")
 	}

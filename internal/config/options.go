@@ -24,7 +24,8 @@ type CommonOptions struct {
 	Dial   DialFunc
 	Peers  func(context.Context) ([]string, error) // see mpreg.WithPeers
 
-	RequireClientCert bool // reject callers without a certificate
+	RequireClientCert bool   // reject callers without a certificate
+	TLSServerName     string // see mpreg.WithTLSServerName
 
 	tls       tlsSource                  // nil if there is none
 	token     *string                    // nil if there is none; fmt does not follow the pointer
