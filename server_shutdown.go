@@ -26,8 +26,17 @@ var errDrainDeadline = errors.New("drain timeout exceeded")
 const feedHint = "if a stream or an HTTP handler never ends by itself, cancel it in the first BeforeDrain function " +
 	"(see docs/guides/web-services.md)"
 
-// lameDuck keeps serving while load balancers notice that the node is no longer ready. It ends early
-// if the node is killed, or with the error from failed.
+// The pauses between the rounds in which a stopping node sends its workers away. They start short, because a name with
+// several addresses may lead a worker back by chance. They then grow, because a load balancer leads it back until it has
+// noticed, and because the JavaScript SDK backs off if its connections keep lasting less than a second.
+const (
+	firstWorkerPause = 150 * time.Millisecond
+	longWorkerPause  = 1200 * time.Millisecond
+	longWorkerRounds = 8 // at most, in one lame-duck period
+)
+
+// lameDuck keeps serving while load balancers notice that the node is no longer ready, and while workers register with
+// other nodes. It ends early if the node is killed, or with the error from failed.
 func (s *Server) lameDuck(failed <-chan error) error {
 	period := s.node.Config.LameDuck
 	if period == 0 || s.web.NotReadyReason() != "" { // nothing routes to a node that is not ready
@@ -35,14 +44,20 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	}
 	s.node.Enter(nodestate.LameDuck)
 	s.node.Log.Info("node entering lame-duck period", "for", period)
-	select {
-	case <-time.After(period):
-	case <-s.node.LameDuckEnd():
-	case <-s.node.Context().Done():
-	case err := <-failed:
-		return err
+	end := time.After(period)
+	for pause := firstWorkerPause; ; pause = min(2*pause, max(longWorkerPause, period/longWorkerRounds)) {
+		s.sessions.SendWorkersAway()
+		select {
+		case <-time.After(pause):
+			continue
+		case <-end:
+		case <-s.node.LameDuckEnd():
+		case <-s.node.Context().Done():
+		case err := <-failed:
+			return err
+		}
+		return nil
 	}
-	return nil
 }
 
 // BeforeDrain adds a function that [Server.Serve] calls during shutdown, just before the node

@@ -29,7 +29,7 @@ const (
 	NoticeGone  = "GONE"
 )
 
-// DrainMessage tells a worker that its node has started to drain.
+// DrainMessage tells a worker that its node is about to drain, or has started to.
 const DrainMessage = `{"role":"draining"}`
 
 // Notice limits, in addition to MaxName. They keep a runaway worker from flooding the

@@ -27,6 +27,7 @@ from ._threads import ThreadPool
 THREADS = 64  # calls of a function that is not async that can run at once
 
 _MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0  # seconds
+_MAX_BACKOFF_WHILE_MOVING = 0.5  # the time that its node takes to stop must not delay a worker's return
 
 
 class Worker:
@@ -133,6 +134,8 @@ class Worker:
                     continue
                 reported.add(reason := connection.closed.result())
                 log.warning("mpreg: lost the connection to %s: %s; reconnecting", connection.url, reason)
+            if not all(earlier.connection.closed.done() for earlier in self._sessions):
+                backoff = min(backoff, _MAX_BACKOFF_WHILE_MOVING)
             await asyncio.sleep(backoff * random.uniform(0.5, 1))
             backoff = min(2 * backoff, _MAX_BACKOFF)
 
