@@ -50,7 +50,13 @@ func (ls *Listing) Seeds() []Seed {
 }
 
 // A FailingDial is a seed or a live member that the node keeps failing to connect to, or to stay connected to.
-type FailingDial struct{ Peer, Cause string }
+type FailingDial struct {
+	Peer, Cause string
+
+	// MayBeStale marks a seed that is out of reach, and that a lookup has returned. DNS and registries keep listing a
+	// replaced node for a while.
+	MayBeStale bool
+}
 
 // FailingDials returns the seeds and members to which connections keep failing, sorted by peer. A seed is listed as
 // soon as its last dial or lookup has failed, and a member only after repeatedFailures.
@@ -64,15 +70,20 @@ func (ls *Listing) FailingDials() (list []FailingDial) {
 		}
 		if m.keepsFailing() {
 			cause := fmt.Sprintf("%v (it advertises %s)", m.dialErr, m.urls[0])
-			list = append(list, FailingDial{m.name, config.RedactQuery(cause, m.urls[0])})
+			list = append(list, FailingDial{Peer: m.name, Cause: config.RedactQuery(cause, m.urls[0])})
 		} else if m.state == gossip.Alive && m.breaks.repeated() {
-			list = append(list, FailingDial{m.name, fmt.Sprintf("%d were lost, the last with: %v", m.breaks.count, m.breaks.cause)})
+			cause := fmt.Sprintf("%d were lost, the last with: %v", m.breaks.count, m.breaks.cause)
+			list = append(list, FailingDial{Peer: m.name, Cause: cause})
 		}
+	}
+	mayBeStale := make(map[string]bool) // by redacted URL, as in seeds
+	for url := range ls.seeds.hosts {
+		mayBeStale[config.RedactQuery(url, url)] = ls.seeds.outcomes[url].rejection == "" && !slices.Contains(ls.seeds.fixed, url)
 	}
 	ls.table.mu.Unlock()
 	for _, seed := range seeds {
 		if seed.Error != "" && !live[seed.URL] { // a member's URL is not dialed as a seed
-			list = append(list, FailingDial{"the seed " + seed.URL, seed.Error})
+			list = append(list, FailingDial{Peer: "the seed " + seed.URL, Cause: seed.Error, MayBeStale: mayBeStale[seed.URL]})
 		}
 	}
 	slices.SortFunc(list, func(a, b FailingDial) int { return strings.Compare(a.Peer, b.Peer) })
