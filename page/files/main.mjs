@@ -73,12 +73,17 @@ function draw() {
   overview.draw(watch, parseFragment(behind));
 }
 
+const websocketHint = "The node responds to HTTP, but the websocket does not open. If there is a proxy, it must forward the headers " +
+  `Upgrade and Connection. It must also keep the header Host, unless MPREG_ALLOWED_ORIGINS lists ${location.origin}. Retrying.`;
+
 /** Says why the cluster can't be shown. A browser hides why a websocket was refused, so the same is asked by HTTP. */
 async function explain(failure) {
   let text = failure.message;
   if (failure.code === codes.unavailable) {
     const answer = await fetch(new URL("call/echo", here), { method: "POST", body: "[1]" }).then((r) => r.json(), () => undefined);
-    text = answer?.error && answer.error.code !== codes.unauthenticated ? answer.error.message : "The node is not responding. Retrying.";
+    if (answer?.error && answer.error.code !== codes.unauthenticated) text = answer.error.message;
+    else if (answer === 1 || answer?.error) text = websocketHint;
+    else text = "The node is not responding. Retrying.";
   }
   if (failure.code === codes.permissionDenied) text = `Only functions are shown, because you are not allowed to list nodes: ${text}. Reload the page to try again.`;
   at("notice").textContent = text;
