@@ -98,6 +98,9 @@ var (
 	// thousands matches an ambiguous number such as 1.000, which is a thousand in many locales.
 	thousands = regexp.MustCompile(`^([-+]?\d+)\.(\d{3})( ?[kKmMgGtTbB][iIbB]*)?$`)
 
+	// quantity matches the units of Kubernetes, in which a dot always begins a fraction.
+	quantity = regexp.MustCompile(`\d[KMGT]i$`)
+
 	// byteSize matches a number of bytes with an optional unit.
 	byteSize = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?:([kKmMgGtT])([iI]?))?[bB]?$`)
 )
@@ -111,7 +114,7 @@ func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 	} else if errors.Is(err, strconv.ErrRange) {
 		return "", fmt.Errorf("%q is out of range (maximum %d)", text, int64(math.MaxInt64)>>(64-typ.Bits()))
 	}
-	if match := thousands.FindStringSubmatch(text); match != nil {
+	if match := thousands.FindStringSubmatch(text); match != nil && !quantity.MatchString(text) {
 		small, large := strings.TrimSuffix(match[1]+"."+match[2], ".000"), match[1]+match[2]
 		return "", fmt.Errorf("ambiguous number %q (%s or %s): omit the separator, as in %s%s", text, small, large, large, match[3])
 	}
@@ -139,10 +142,13 @@ func normalizeInt(text string, typ reflect.Type, size bool) (string, error) {
 }
 
 // scaledInt multiplies a number such as 6.7108864e+07 by unit. It returns "" unless the product is
-// an integer of the given bit size.
+// an integer of the given bit size. A fraction of a unit above 1 is rounded up, as in Kubernetes.
 func scaledInt(text string, unit float64, bits int) string {
 	f, err := strconv.ParseFloat(text, 64)
-	if f *= unit; err != nil || f != math.Trunc(f) || math.Abs(f) >= math.Pow(2, float64(bits-1)) {
+	if unit > 1 {
+		f = math.Ceil(f * unit)
+	}
+	if err != nil || f != math.Trunc(f) || math.Abs(f) >= math.Pow(2, float64(bits-1)) {
 		return ""
 	}
 	return strconv.FormatFloat(f, 'f', -1, 64)
