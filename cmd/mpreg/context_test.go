@@ -16,22 +16,24 @@ import (
 func TestContextPrecedence(t *testing.T) {
 	const (
 		prod    = "wss://db1.example.com:6747,wss://db2.example.com:6747"
-		staging = "dns+wss://staging.example.com:6747 { testdata/staging.token  testdata/me.pem testdata/me-key.pem}"
+		staging = "dns+wss://staging.example.com:6747 { testdata/staging.token  testdata/me.pem testdata/me-key.pem }"
 	)
 	for _, row := range []struct{ variables, flags, want string }{
-		{"", "", prod + " {secret  /etc/mpreg/ca.pem  }"},
-		{"MPREG_TOKEN=local MPREG_TLS_CERT=node.pem", "", prod + " {secret  /etc/mpreg/ca.pem  }"},
-		{"", "--token-file mine", prod + " { mine /etc/mpreg/ca.pem  }"},
-		{"", "--url ws://other", "ws://other {    }"},
-		{"MPREG_URL=ws://other", "", "ws://other {    }"},
-		{"MPREG_CONTEXT=prod", "--url ws://other", "ws://other {    }"},
-		{"", "--context prod --url wss://db3", "wss://db3 {secret  /etc/mpreg/ca.pem  }"},
+		{"", "", prod + " {secret  /etc/mpreg/ca.pem   }"},
+		{"MPREG_TOKEN=local MPREG_TLS_CERT=node.pem", "", prod + " {secret  /etc/mpreg/ca.pem   }"},
+		{"", "--token-file mine", prod + " { mine /etc/mpreg/ca.pem   }"},
+		{"", "--url ws://other", "ws://other {     }"},
+		{"MPREG_URL=ws://other", "", "ws://other {     }"},
+		{"MPREG_CONTEXT=prod", "--url ws://other", "ws://other {     }"},
+		{"", "--context prod --url wss://db3", "wss://db3 {secret  /etc/mpreg/ca.pem   }"},
 		{"MPREG_CONTEXT=staging", "", staging},
 		{"MPREG_URL=ws://other MPREG_TOKEN=local MPREG_CA=ca.pem", "--context staging", staging},
-		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief    }"},
+		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief     }"},
 		{"MPREG_URL=ws://other MPREG_CONTEXT=prod", "", "are both set"},
 		{"", "--context prud", `unknown context "prud": testdata/contexts.json defines login, prod, staging`},
-		{"MPREG_URL=ws://other MPREG_TOKEN=local", "--context login", "wss://login.example.com {    }"},
+		{"MPREG_URL=ws://other MPREG_TOKEN=local", "--context login", "wss://login.example.com {     }"},
+		{"MPREG_TLS_SERVER_NAME=local", "", prod + " {secret  /etc/mpreg/ca.pem   }"},
+		{"MPREG_TLS_SERVER_NAME=shop", "--url wss://other", "wss://other {     shop}"},
 		{"MPREG_URL=", "", "MPREG_URL is empty"},
 		{"MPREG_CONTEXT=", "", "MPREG_CONTEXT is empty"},
 		{"", "--context=", "--context is empty"},

@@ -33,6 +33,7 @@ func TestResolveSuggestsFix(t *testing.T) {
 		"use wss://a":                       {AdvertisedURLs: []string{"https://a"}},
 		"use https://a.example":             {AllowedOrigins: []string{"https://a.example/page"}},
 		"use a, and set port 80 separately": {Host: "a:80"},
+		"such as shop.default.svc":          {TLSServerName: "wss://a"},
 	} {
 		if _, err := config.Resolve(c, new(config.ServerOptions)); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("got %v, want suffix %q", err, want)
@@ -50,6 +51,18 @@ func TestEnvPrecedence(t *testing.T) {
 	c, err := config.FromEnv()
 	if err != nil || c.Name != "process" || c.Port != 10 || c.KeepBytes != 1536 {
 		t.Errorf("got %q, %d, %d, %v; want process, 10, 1536", c.Name, c.Port, c.KeepBytes, err)
+	}
+}
+
+func TestSizeWithFraction(t *testing.T) {
+	for text, want := range map[string]int64{
+		"1.2Gi": 1288490189, "1.2GiB": 1288490189, "1.125Gi": 9 << 27, "100.1Mi": 104962458,
+		"1.125GiB": 0, "1.2G": 0, "2000000.5": 0, "9999999.9Ti": 0,
+	} {
+		t.Setenv("MPREG_MEMORY_LIMIT_BYTES", text)
+		if c, err := config.FromEnv(); c.MemoryLimitBytes != want || (err != nil) != (want == 0) {
+			t.Errorf("%s: got %d, %v; want %d", text, c.MemoryLimitBytes, err, want)
+		}
 	}
 }
 

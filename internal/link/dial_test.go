@@ -152,6 +152,18 @@ func TestDialErrors(t *testing.T) {
 	}
 }
 
+// A handshake without the header Upgrade gets the web UI, or status 426 from a node that has none.
+func TestDialNamesProxy(t *testing.T) {
+	for status, named := range map[int]bool{http.StatusOK: true, http.StatusUpgradeRequired: true, http.StatusBadGateway: false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "<html>", status) }))
+		_, err := link.Dial(t.Context(), "ws"+strings.TrimPrefix(server.URL, "http"), link.DialOptions{}, link.Config{})
+		server.Close()
+		if err == nil || strings.Contains(err.Error(), "proxy forwards") != named || strings.Contains(err.Error(), "<html>") != (status > 200) {
+			t.Errorf("status %d: %v", status, err)
+		}
+	}
+}
+
 func TestDialSendsHeader(t *testing.T) {
 	got := make(chan string, 1)
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

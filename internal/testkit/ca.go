@@ -58,6 +58,18 @@ func (ca *CA) IssueHost(host string, aliases ...string) (cert, key string) {
 	return cert, key
 }
 
+// IssueName is [CA.Issue] for a certificate that is valid for a host name, but for no address.
+func (ca *CA) IssueName(host string) (cert, key string) {
+	ca.t.Helper()
+	pair := ca.Sign(x509.Certificate{DNSNames: []string{host}})
+	private, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	Must(ca.t, err)
+	cert, key = filepath.Join(ca.dir, host+".pem"), filepath.Join(ca.dir, host+"-key.pem")
+	Must(ca.t, os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}), 0o600))
+	Must(ca.t, os.WriteFile(key, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600))
+	return cert, key
+}
+
 // Sign returns a certificate with the names and usages of template, which is valid for an hour.
 func (ca *CA) Sign(template x509.Certificate) tls.Certificate {
 	ca.t.Helper()

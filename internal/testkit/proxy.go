@@ -14,7 +14,7 @@ type Proxy struct {
 	URL string // like the node's, with the proxy's port
 
 	listener net.Listener
-	target   string
+	target   atomic.Pointer[string]
 	frozen   atomic.Bool
 	running  sync.WaitGroup
 
@@ -26,9 +26,10 @@ type Proxy struct {
 // NewProxy starts a proxy for the node at url. It is closed when the test ends.
 func NewProxy(t testing.TB, url string) *Proxy {
 	t.Helper()
-	scheme, target, _ := strings.Cut(url, "://")
+	scheme, _, _ := strings.Cut(url, "://")
 	listener, _ := Listen(t)
-	p := &Proxy{URL: scheme + "://" + listener.Addr().String(), listener: listener, target: target, conns: map[net.Conn]net.Conn{}}
+	p := &Proxy{URL: scheme + "://" + listener.Addr().String(), listener: listener, conns: map[net.Conn]net.Conn{}}
+	p.Redirect(url)
 	p.running.Go(func() {
 		for {
 			client, err := listener.Accept()
@@ -40,6 +41,12 @@ func NewProxy(t testing.TB, url string) *Proxy {
 	})
 	t.Cleanup(p.Close)
 	return p
+}
+
+// Redirect forwards new connections to the node at url, as a load balancer would.
+func (p *Proxy) Redirect(url string) {
+	_, target, _ := strings.Cut(url, "://")
+	p.target.Store(&target)
 }
 
 // Freeze discards all data from now on and keeps connections open, like a node that is suspended.
@@ -70,7 +77,7 @@ func (p *Proxy) Close() {
 
 func (p *Proxy) serve(client net.Conn) {
 	defer client.Close()
-	node, err := new(net.Dialer).DialContext(context.Background(), "tcp", p.target)
+	node, err := new(net.Dialer).DialContext(context.Background(), "tcp", *p.target.Load())
 	if err != nil {
 		return
 	}

@@ -3,6 +3,8 @@ package clienttest_test
 import (
 	"bufio"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"strings"
 	"testing"
@@ -39,6 +41,22 @@ func TestPrivateCA(t *testing.T) {
 			cmd.Env = append(append(cmd.Env, "MPREG_URL="+s.URL(), "MPREG_TOKEN=secret"), row.env...)
 			if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), row.want) {
 				t.Errorf("%s with %q: got %q, %v, want %q", l.name, row.env, out, err, row.want)
+			}
+		}
+	})
+}
+
+// A handshake without the header Upgrade gets the web UI, or status 426 from a node that has none.
+func TestProxyWithoutUpgrade(t *testing.T) {
+	eachLanguage(t, func(t *testing.T, l language) {
+		for _, status := range []int{http.StatusOK, http.StatusUpgradeRequired} {
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+			cmd := l.script("connect")
+			cmd.Env = append(cmd.Env, "MPREG_URL=ws"+strings.TrimPrefix(server.URL, "http"))
+			out, _ := cmd.CombinedOutput()
+			server.Close()
+			if want := "any proxy forwards the headers Upgrade"; !strings.Contains(string(out), want) {
+				t.Errorf("status %d: got %q, want %q", status, out, want)
 			}
 		}
 	})

@@ -25,6 +25,8 @@ type node struct {
 	network *network
 	stop    context.CancelFunc
 	wait    func() error // returns the error of Serve
+
+	endLameDuck context.CancelFunc
 }
 
 func newNode(t *testing.T, cfg mpreg.Config, opts []mpreg.ServerOption) *node {
@@ -51,7 +53,9 @@ func (n *node) register(t *testing.T, probes *probes) {
 }
 
 func (n *node) serve(t *testing.T) {
-	ctx, stop := context.WithCancel(nodestate.WithSpreadTime(context.Background(), spreadTime))
+	lameDuck, endLameDuck := context.WithCancel(context.Background())
+	n.endLameDuck = endLameDuck
+	ctx, stop := context.WithCancel(nodestate.WithSpreadTime(nodestate.WithLameDuckEnd(context.Background(), lameDuck.Done()), spreadTime))
 	served := make(chan error, 1)
 	go func() { served <- n.Serve(ctx) }()
 	n.stop, n.wait = stop, sync.OnceValue(func() error { return <-served })
@@ -80,6 +84,7 @@ func (n *node) drain(t *testing.T) {
 
 func (n *node) crash() {
 	n.network.cut()
+	n.endLameDuck()
 	n.stop()
 }
 

@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"strings"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -20,6 +21,30 @@ func readyReplacement(c *cell) {
 	testkit.Eventually(c, "the replacement is ready", func() bool { return replacement.Status().Ready })
 	c.host.drain(c.T)
 	c.wantUsable()
+}
+
+func workerMoves(c *cell) {
+	c.ownCluster(mpreg.Config{LameDuck: time.Hour})
+	stopping, w := c.entry, c.host.(*sdkWorker)
+	c.entry = c.addNode(settings{}, false)
+	c.connect(c.endpoint(callerToken))
+	p := c.newProbe()
+	req, _ := c.startRunning(graph(step("leader", "block", p.key), step("follower", "record", c.newProbe().key, ref{"leader"})), p)
+
+	stopping.stop()
+	testkit.Eventually(c, "the worker is back", func() bool { return stopping.Status().LinkKinds.Workers > 1 })
+	c.wantUsable()
+	w.proxy.Redirect(c.entry.URL())
+	w.node = c.entry.Server
+	testkit.Eventually(c, "the worker has moved", w.registered)
+	stopping.endLameDuck()
+	testkit.Eventually(c, "the node drains", func() bool { return stopping.Ready(c.ctx) != nil })
+	c.wantUsable()
+	p.release()
+	if resp := c.await(req); resp.Err != nil {
+		c.Errorf("a graph that began before the move: %v", resp)
+	}
+	testkit.Must(c, stopping.wait())
 }
 
 func brokenConnection(c *cell) {

@@ -38,6 +38,7 @@ var scenarios = []scenario{
 	{"drain/coordinator", drainCoordinator, "A draining node finishes its calls and rejects new ones."},
 	{"drain/server-client", drainServerClient, "A running function can call through `Server.Client` while its node drains."},
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
+	{"drain/worker-moves", workerMoves, "A worker moves in its node's lame-duck period, even if its URL first leads back, and no call fails."},
 	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
 	{"routing/sharded", shardedFunction, "A sharded function needs a key, whose calls wait for its owner although another provider is idle."},
 	{"routing/moved-stream", movedStream, "A stream of a sharded function ends as unavailable after its key has moved."},
@@ -202,6 +203,7 @@ type exclusion struct {
 
 var exclusions = []exclusion{
 	{[]string{"crash/*"}, []string{local, remote}, "The executor is not a worker."},
+	{[]string{"drain/worker-moves"}, []string{local, remote, worker}, "Moving is a feature of the workers' SDKs."},
 	{[]string{"crash/resent-call"}, []string{"in-process", "client-for", "websocket", "http", "cli"}, "The caller never sends a request again."},
 	{
 		[]string{"executed/lost-executor", "executed/*-retry", "drain/executor", "stream/lost-executor", "input-stream/failover", "input-stream/lost-executor"},
