@@ -74,6 +74,7 @@ func TestConfigFromEnv(t *testing.T) {
 		"MPREG_TLS_KEY":                " key.pem ",
 		"MPREG_TLS_CA":                 "ca.pem",
 		"MPREG_TLS_CLIENT_CA":          "callers.pem",
+		"MPREG_TLS_SERVER_NAME":        " shop.default.svc",
 		"MPREG_TOKEN_FILE":             "token",
 		"PORT":                         "9999", // of another program
 	})
@@ -96,7 +97,7 @@ func TestConfigFromEnv(t *testing.T) {
 		HandshakeTimeout: 90 * time.Second, WriteTimeout: 6 * time.Second, PingInterval: -time.Second,
 		PingTimeout: 7 * time.Millisecond, DrainTimeout: 8 * time.Second, LameDuck: 9 * time.Second,
 		Unreachable: true, MaxInFlightBytes: 6, KeepBytes: 7, LeaseMemoryBytes: 8, MaxLeaseBytes: 9, SendBufferBytes: 10,
-		TLSCert: "cert.pem", TLSKey: "key.pem", TLSCA: "ca.pem", TLSClientCA: "callers.pem", TokenFile: "token",
+		TLSCert: "cert.pem", TLSKey: "key.pem", TLSCA: "ca.pem", TLSClientCA: "callers.pem", TLSServerName: "shop.default.svc", TokenFile: "token",
 		StuckWorkerTimeout: 10 * time.Minute, StrictSecurity: true, MemoryLimitBytes: 11 << 20,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
