@@ -8,7 +8,6 @@ import (
 	"log"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -50,8 +49,22 @@ type panel struct {
 			Unit   string
 			Custom struct{ ScaleDistribution struct{ Type string } }
 		}
+		Overrides []struct {
+			Matcher    struct{ Options string }
+			Properties []struct{ Value struct{ FixedColor string } }
+		}
 	}
 	Targets []struct{ Expr, LegendFormat string }
+}
+
+// color returns the fixed color of a line, or "" if it has none.
+func (p *panel) color(name string) string {
+	for _, override := range p.FieldConfig.Overrides {
+		if override.Matcher.Options == name {
+			return override.Properties[0].Value.FixedColor
+		}
+	}
+	return ""
 }
 
 func readFile(t *testing.T, name string) string {
@@ -71,6 +84,16 @@ func readDashboard(t *testing.T) (d dashboard) {
 func readPanels(t *testing.T) []panel {
 	t.Helper()
 	return slices.DeleteFunc(readDashboard(t).Panels, func(p panel) bool { return len(p.Targets) == 0 })
+}
+
+func readPanel(t *testing.T, title string) panel {
+	t.Helper()
+	panels := readPanels(t)
+	i := slices.IndexFunc(panels, func(p panel) bool { return p.Title == title })
+	if i < 0 {
+		t.Fatalf("there is no panel %q", title)
+	}
+	return panels[i]
 }
 
 // readQueries returns the queries of the panels, and those of the variables that depend on the job.
@@ -108,7 +131,7 @@ func TestDashboard(t *testing.T) {
 	c := newCluster(t)
 	p := runPrometheus(t, readRules(t), c.nodes[:])
 	panels := readPanels(t)
-	errorRate := panels[slices.IndexFunc(panels, func(p panel) bool { return p.Title == "Error rate" })].Targets[0].Expr
+	errorRate := readPanel(t, "Error rate").Targets[0].Expr
 	expectZero := func(what, query string) {
 		t.Helper()
 		var lines []series
@@ -160,7 +183,11 @@ func TestDashboard(t *testing.T) {
 func TestPromtool(t *testing.T) {
 	t.Parallel()
 	path := tool(t, "promtool")
-	for _, args := range [][]string{{"check", "config", "prometheus.yml"}, {"check", "rules", "--lint-fatal", "alerts.yml"}, {"test", "rules", "alerts_test.yml", "restart_test.yml"}} {
+	for _, args := range [][]string{
+		{"check", "config", "prometheus.yml"},
+		{"check", "rules", "--lint-fatal", "alerts.yml"},
+		{"test", "rules", "alerts_test.yml", "restart_test.yml"},
+	} {
 		if out, err := exec.CommandContext(t.Context(), path, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
 		}
@@ -199,19 +226,27 @@ func TestAlertsAreTested(t *testing.T) {
 	}
 }
 
+// readObjectives returns the rules of the monitoring guide.
+func readObjectives(t *testing.T) string {
+	t.Helper()
+	_, rules, _ := strings.Cut(readFile(t, "../docs/operations/monitoring.md"), "```yaml\ngroups:")
+	rules, _, _ = strings.Cut(rules, "```")
+	return "groups:" + rules
+}
+
 // TestOwnObjectives evaluates the rules of the monitoring guide on a function that is healthy for 20 minutes, then misses its
 // objectives, and then gets no calls.
 func TestOwnObjectives(t *testing.T) {
 	t.Parallel()
-	_, rules, _ := strings.Cut(readFile(t, "../docs/operations/monitoring.md"), "```yaml\ngroups:")
-	rules, _, _ = strings.Cut(rules, "```")
 	const test = `rule_files: [rules.yml]
 tests:
   - interval: 1m
     input_series:
+      - {series: 'mpreg_ready', values: 1x40}
       - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="ok"}', values: 0+90x40}
       - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="2101"}', values: 0+10x40}
       - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="failed"}', values: 0x20 1+1x19}
+      - {series: 'mpreg_call_errors_total{function="checkout", kind="failed"}', values: 0+10x20 211+11x19}
       - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="1"}', values: 0+100x20 2090+90x19}
       - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="4"}', values: 0+100x40}
       - {series: 'mpreg_call_duration_seconds_bucket{function="checkout", role="local", le="+Inf"}', values: 0+100x40}
@@ -220,14 +255,24 @@ tests:
       - {eval_time: 40m, alertname: CheckoutSlow, exp_alerts: [{}]}
       - {eval_time: 40m, alertname: CheckoutFails, exp_alerts: [{}]}
       - {eval_time: 65m, alertname: CheckoutIdle, exp_alerts: [{}]}
+  - name: the first expected error, with which its series starts
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_ready', values: 1x40}
+      - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="ok"}', values: 0+5x40}
+      - {series: 'mpreg_calls_total{function="checkout", role="local", outcome="2101"}', values: _x20 1x20}
+      - {series: 'mpreg_call_errors_total{function="checkout", kind="failed"}', values: 0x19 1x20}
+    promql_expr_test: [{expr: ALERTS, eval_time: 40m, exp_samples: []}]
+  - name: a function whose calls are all rejected is not idle
+    interval: 1m
+    input_series:
+      - {series: 'mpreg_ready', values: 1x40}
+      - {series: 'mpreg_call_errors_total{function="checkout", kind="rejected"}', values: 0+5x40}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: CheckoutFails, exp_alerts: [{}]}
+      - {eval_time: 40m, alertname: CheckoutIdle}
 `
-	cmd := exec.CommandContext(t.Context(), tool(t, "promtool"), "test", "rules", "test.yml")
-	cmd.Dir = t.TempDir()
-	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "rules.yml"), []byte("groups:"+rules), 0o600))
-	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "test.yml"), []byte(test), 0o600))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("promtool: %v\n%s", err, out)
-	}
+	testRules(t, readObjectives(t), test)
 }
 
 // TestLegendsHaveCalcs checks for a field that Grafana's Go SDK requires when it parses strictly.

@@ -137,7 +137,7 @@ func draw(b *bytes.Buffer, p panel, lines []line, seconds float64) {
 	}
 	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end" fill="#888">%.0f s</text>`+"\n", plotLeft+plotWidth, plotTop+plotHigh+13, seconds)
 	for i, l := range lines {
-		color := colors[i%len(colors)]
+		color := cmp.Or(p.color(l.name), colors[i%len(colors)])
 		var path strings.Builder
 		for n, point := range l.points {
 			fmt.Fprintf(&path, "%c%.1f %.1f", "ML"[min(n, 1)], plotLeft+plotWidth*point[0]/seconds, y(point[1]))

@@ -33,7 +33,7 @@ const scrapeInterval = 15 * time.Second
 // its nodes exported. A Prometheus server would need as many real minutes.
 func TestReplay(t *testing.T) {
 	t.Parallel()
-	promtool := tool(t, "promtool")
+	tool(t, "promtool")
 	for name, test := range map[string]struct {
 		events func(*recording)
 		want   []string
@@ -59,11 +59,7 @@ func TestReplay(t *testing.T) {
 				test.events(r)
 				r.pass(11 * time.Minute) // longer than any alert waits
 			})
-			file := filepath.Join(t.TempDir(), "test.yml")
-			testkit.Must(t, os.WriteFile(file, r.ruleTest(t, test.want), 0o600))
-			if out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", file).CombinedOutput(); err != nil {
-				t.Errorf("%v\n%s", err, out)
-			}
+			r.check(t, readFile(t, "alerts.yml"), firedExactly(test.want))
 		})
 	}
 }
@@ -73,20 +69,26 @@ type recording struct {
 	t       *testing.T
 	cluster *mpregtest.Cluster
 	targets [3]*prometheus.Registry // nil while the node is down
-	metrics []string                // those that the rules use
+	metrics []string                // those that the queries use
 	scrapes []map[string]string     // values by series
+}
+
+// newRecording starts a cluster. The recording keeps the metrics that queries mentions.
+func newRecording(t *testing.T, queries string, opts ...mpregtest.Option) *recording {
+	t.Helper()
+	r := &recording{t: t, metrics: regexp.MustCompile(`mpreg_\w+`).FindAllString(queries, -1)}
+	quiet := mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)} })
+	r.cluster = mpregtest.NewCluster(t, len(r.targets), append(opts, quiet, mpregtest.Setup(func(i int, s *mpreg.Server) error {
+		r.targets[i] = prometheus.NewRegistry()
+		return mpregprom.Register(r.targets[i], s)
+	}))...)
+	return r
 }
 
 // record starts a cluster, with a caller of a function and one that watches with the built-in functions.
 func record(t *testing.T) *recording {
 	t.Helper()
-	r := &recording{t: t, metrics: regexp.MustCompile(`mpreg_\w+`).FindAllString(readFile(t, "alerts.yml"), -1)}
-	quiet := mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(testkit.Quiet)} })
-	r.cluster = mpregtest.NewCluster(t, len(r.targets), quiet, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-		r.targets[i] = prometheus.NewRegistry()
-		if err := mpregprom.Register(r.targets[i], s); err != nil {
-			return err
-		}
+	r := newRecording(t, readFile(t, "alerts.yml"), mpregtest.Setup(func(_ int, s *mpreg.Server) error {
 		return s.Register("work", func() { testkit.Pass(300 * time.Millisecond) })
 	}))
 	var callers sync.WaitGroup
@@ -153,11 +155,22 @@ func exposition(t *testing.T, from prometheus.Gatherer) string {
 	return response.Body.String()
 }
 
-// ruleTest returns a test for promtool, which passes if exactly these alerts have fired at some time.
-func (r *recording) ruleTest(t *testing.T, alerts []string) []byte {
+// object is a part of a test for promtool.
+type object = map[string]any
+
+// firedExactly returns a check that passes if exactly these alerts have fired at some time.
+func firedExactly(alerts []string) object {
+	var fired []object
+	for _, name := range alerts {
+		fired = append(fired, object{"labels": fmt.Sprintf("{alertname=%q}", name), "value": 1})
+	}
+	return object{"expr": `group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))`, "exp_samples": fired}
+}
+
+// check has promtool evaluate rules on the recording, and then run the checks at the time of the last scrape.
+func (r *recording) check(t *testing.T, rules string, checks ...object) {
 	t.Helper()
-	type object = map[string]any
-	var input, fired []object
+	var input []object
 	seen := make(map[string]bool)
 	for _, samples := range r.scrapes {
 		for series := range samples {
@@ -167,21 +180,29 @@ func (r *recording) ruleTest(t *testing.T, alerts []string) []byte {
 			}
 		}
 	}
-	for _, name := range alerts {
-		fired = append(fired, object{"labels": fmt.Sprintf("{alertname=%q}", name), "value": 1})
+	for _, check := range checks {
+		check["eval_time"] = fmt.Sprint(scrapeInterval.Seconds()*float64(len(r.scrapes)-1), "s")
 	}
 	interval := fmt.Sprint(scrapeInterval.Seconds(), "s")
 	text, err := json.Marshal(object{ // JSON is YAML too
-		"rule_files":          []string{testkit.Root("dashboards", "alerts.yml")},
+		"rule_files":          []string{"rules.yml"},
 		"evaluation_interval": interval,
-		"tests": []object{{"interval": interval, "input_series": input, "promql_expr_test": []object{{
-			"expr":        `group by (alertname) (count_over_time(ALERTS{alertstate="firing"}[1d]))`,
-			"eval_time":   fmt.Sprint(scrapeInterval.Seconds()*float64(len(r.scrapes)-1), "s"),
-			"exp_samples": fired,
-		}}}},
+		"tests":               []object{{"interval": interval, "input_series": input, "promql_expr_test": checks}},
 	})
 	testkit.Must(t, err)
-	return text
+	testRules(t, rules, string(text))
+}
+
+// testRules has promtool run a test, which finds the rules in rules.yml.
+func testRules(t *testing.T, rules, test string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), tool(t, "promtool"), "test", "rules", "test.yml")
+	cmd.Dir = t.TempDir()
+	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "rules.yml"), []byte(rules), 0o600))
+	testkit.Must(t, os.WriteFile(filepath.Join(cmd.Dir, "test.yml"), []byte(test), 0o600))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
 }
 
 // values returns the samples of a series in the notation of promtool.
