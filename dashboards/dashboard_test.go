@@ -186,7 +186,7 @@ func TestPromtool(t *testing.T) {
 	for _, args := range [][]string{
 		{"check", "config", "prometheus.yml"},
 		{"check", "rules", "--lint-fatal", "alerts.yml"},
-		{"test", "rules", "alerts_test.yml", "restart_test.yml"},
+		{"test", "rules", "alerts_test.yml", "rejections_test.yml", "restart_test.yml"},
 	} {
 		if out, err := exec.CommandContext(t.Context(), path, args...).CombinedOutput(); err != nil {
 			t.Errorf("promtool %v: %v\n%s", args, err, out)
