@@ -72,6 +72,10 @@ func TestServerNameIsVerified(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", what, err, row.says)
 		}
 	}
+	_, err := nodetest.Connect(t, nameless.URL(), files, mpreg.WithTLSServerName("bank")).Call(t.Context(), "echo", 1)
+	if strings.Contains(err.Error(), "add the address") {
+		t.Errorf("a wrong name gets the hint for an address: %v", err)
+	}
 	if own.ServerName != "" {
 		t.Errorf("the program's own configuration now has the name %q", own.ServerName)
 	}
