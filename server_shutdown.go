@@ -26,13 +26,11 @@ var errDrainDeadline = errors.New("drain timeout exceeded")
 const feedHint = "if a stream or an HTTP handler never ends by itself, cancel it in the first BeforeDrain function " +
 	"(see docs/guides/web-services.md)"
 
-// The pauses between the rounds in which a stopping node sends its workers away. They start short, because a name with
-// several addresses may lead a worker back by chance. They then grow, because a load balancer leads it back until it has
-// noticed, and because the JavaScript SDK backs off if its connections keep lasting less than a second.
+// The pauses between a stopping node's requests that its workers move. They start short, because a name with several
+// addresses may lead a worker back by chance. A load balancer leads it back until it has noticed.
 const (
-	firstWorkerPause = 150 * time.Millisecond
-	longWorkerPause  = 1200 * time.Millisecond
-	longWorkerRounds = 8 // at most, in one lame-duck period
+	minMovePause = 50 * time.Millisecond
+	maxMovePause = 400 * time.Millisecond
 )
 
 // lameDuck keeps serving while load balancers notice that the node is no longer ready, and while workers register with
@@ -45,8 +43,8 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	s.node.Enter(nodestate.LameDuck)
 	s.node.Log.Info("node entering lame-duck period", "for", period)
 	end := time.After(period)
-	for pause := firstWorkerPause; ; pause = min(2*pause, max(longWorkerPause, period/longWorkerRounds)) {
-		s.sessions.SendWorkersAway()
+	for pause := minMovePause; ; pause = min(2*pause, maxMovePause) {
+		s.sessions.AskWorkersToMove()
 		select {
 		case <-time.After(pause):
 			continue

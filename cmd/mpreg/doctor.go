@@ -269,7 +269,7 @@ func (x *examination) tlsAdvice(err error) string {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case otherName:
-		return "connect with a host name listed in the certificate, or reissue the certificate with this name"
+		return "connect with a host name listed in the certificate, pass one as --tls-server-name, or reissue the certificate with this name"
 	case isInvalid && invalid.Reason == x509.Expired:
 		return "renew the node's certificate, or correct this machine's clock"
 	case plain:

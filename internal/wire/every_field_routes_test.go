@@ -145,7 +145,7 @@ var routes = []route{
 	}, `{"role":"rpc","u":"u"}`),
 	readRoute("JSON worker notice", wire.DecodeWorkerNotice,
 		`{"u":"u","server":{"what":"HELLO","cluster_id":"c","message_bytes":1,"advertised_urls":["ws://a"],
-			"answers_canceled":true,"drain_notice":true,"adaptive_window":true,
+			"answers_canceled":true,"drain_notice":true,"stop_notice":true,"adaptive_window":true,
 			"offers":[{"fun":"f","locs":["a"],"idempotent":true,"sharded":true,"doc":"d","max_concurrent":1,
 				"accept":"cbor","signature":"f()","schema":{},"input":{}}]}}`,
 		`{"u":"u","server":{"what":"GOODBYE","exiting":true}}`),

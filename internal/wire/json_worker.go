@@ -29,8 +29,13 @@ const (
 	NoticeGone  = "GONE"
 )
 
-// DrainMessage tells a worker that its node is about to drain, or has started to.
+// DrainMessage tells a worker that its node has started to drain.
 const DrainMessage = `{"role":"draining"}`
+
+// StopMessage asks a worker to register with another node that meets a condition, which is encoded as in a [Move].
+func StopMessage(condition string) string {
+	return `{"role":"stopping","condition":"` + condition + `"}`
+}
 
 // Notice limits, in addition to MaxName. They keep a runaway worker from flooding the
 // catalogs of the whole cluster.
@@ -53,6 +58,9 @@ type WorkerNotice struct {
 	// AnswersCanceled promises a final response to every call when its function has stopped, even after a
 	// cancellation. DrainNotice asks for [DrainMessage], and for the node's message limit in the response.
 	AnswersCanceled, DrainNotice bool
+
+	// StopNotice asks for [StopMessage] too. It needs DrainNotice.
+	StopNotice bool
 
 	// AdaptiveWindow says that the worker's streams follow credit in bytes as well as in items.
 	AdaptiveWindow bool
@@ -112,6 +120,7 @@ func DecodeWorkerNotice(data []byte) (*WorkerNotice, error) {
 			// Likewise, only true is significant in these.
 			AnswersCanceled codec.Value `json:"answers_canceled"`
 			DrainNotice     codec.Value `json:"drain_notice"`
+			StopNotice      codec.Value `json:"stop_notice"`
 			AdaptiveWindow  codec.Value `json:"adaptive_window"`
 			Exiting         codec.Value `json:"exiting"`
 		} `json:"server"`
@@ -135,6 +144,7 @@ func DecodeWorkerNotice(data []byte) (*WorkerNotice, error) {
 	n := &WorkerNotice{U: in.U, What: s.What, ClusterID: s.ClusterID, Offers: s.Offers, MaxBytes: s.MaxBytes}
 	n.AnswersCanceled = isTrue(s.AnswersCanceled)
 	n.DrainNotice = isTrue(s.DrainNotice)
+	n.StopNotice = isTrue(s.StopNotice)
 	n.AdaptiveWindow = isTrue(s.AdaptiveWindow)
 	n.Exiting = isTrue(s.Exiting)
 	b := fieldChecker{}

@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -31,12 +32,19 @@ func workerMoves(c *cell) {
 	p := c.newProbe()
 	req, _ := c.startRunning(graph(step("leader", "block", p.key), step("follower", "record", c.newProbe().key, ref{"leader"})), p)
 
+	dials := len(stopping.network.connections())
 	stopping.stop()
-	testkit.Eventually(c, "the worker is back", func() bool { return stopping.Status().LinkKinds.Workers > 1 })
+	testkit.Eventually(c, "the worker has come back twice", func() bool { return len(stopping.network.connections()) >= dials+2 })
+	if n := stopping.Status().LinkKinds.Workers; n != 1 {
+		c.Errorf("the stopping node has %d workers, want 1", n)
+	}
 	c.wantUsable()
 	w.proxy.Redirect(c.entry.URL())
 	w.node = c.entry.Server
 	testkit.Eventually(c, "the worker has moved", w.registered)
+	if !slices.ContainsFunc(stopping.Functions(), func(f mpreg.FunctionInfo) bool { return f.Name == w.marker() }) {
+		c.Error("the worker no longer serves on the stopping node")
+	}
 	stopping.endLameDuck()
 	testkit.Eventually(c, "the node drains", func() bool { return stopping.Ready(c.ctx) != nil })
 	c.wantUsable()

@@ -2,7 +2,9 @@ package protocoltest_test
 
 import (
 	"context"
-	"fmt"
+	"encoding/json"
+	"errors"
+	"net/http"
 	"testing"
 	"time"
 
@@ -13,8 +15,6 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
-
-const drainNotice = `{"role":"draining"}`
 
 // serveWithLameDuck runs a node whose lame-duck period begins with stop, and lasts until the test ends.
 func serveWithLameDuck(t *testing.T, cfg mpreg.Config) (s *mpreg.Server, stop func()) {
@@ -30,57 +30,97 @@ func serveWithLameDuck(t *testing.T, cfg mpreg.Config) (s *mpreg.Server, stop fu
 	}
 }
 
-// registerMovable registers a worker that asks for the drain notice.
-func registerMovable(t *testing.T, s *mpreg.Server, offer string) testkit.Worker {
+// registerWith registers a worker of f that asks for the drain notice, and has the further fields of a HELLO.
+func registerWith(t *testing.T, s *mpreg.Server, fields string) testkit.Worker {
 	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
-	w.Exchange(`{"what":"HELLO","drain_notice":true,"offers":[`+offer+`]}`,
+	w.Exchange(`{"what":"HELLO","drain_notice":true,`+fields+`"offers":[{"fun":"f"}]}`,
 		`{"role":"server-response","u":"h","r":"ADDED","error":null,"message_bytes":1048576}`)
 	return w
 }
 
-// wantServes fails unless the next message for w is a call of f.
-func wantServes(t *testing.T, s *mpreg.Server, w testkit.Worker, key int) {
+// nextCondition fails unless the next message for w is a stop notice.
+func nextCondition(t *testing.T, w testkit.Worker) string {
 	t.Helper()
-	result := testkit.Later(func() (int, error) {
-		return mpreg.Call[int](t.Context(), s.Client().With(mpreg.Key(fmt.Sprint(key))), "f")
-	})
-	w.Respond(w.NextCall(), "7")
-	if got := testkit.Within(t, "the call", result); got.Value != 7 {
-		t.Fatalf("got %v, want 7", got)
+	var notice struct{ Role, Condition string }
+	if text := w.Next(); json.Unmarshal([]byte(text), &notice) != nil || notice.Role != "stopping" {
+		t.Fatalf("got %s, want a stop notice", text)
 	}
+	return notice.Condition
 }
 
-func TestWorkerThatComesBackKeepsServing(t *testing.T) {
+// handshake returns the status with which s responds to a worker that presents a condition.
+func handshake(t *testing.T, s *mpreg.Server, condition string) int {
+	t.Helper()
+	dialer := websocket.Dialer{Subprotocols: []string{"mpreg", "mpreg.move.1.." + condition}}
+	ws, response, err := dialer.DialContext(t.Context(), s.URL(), nil)
+	if response == nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if err == nil {
+		_ = ws.Close()
+	}
+	return response.StatusCode
+}
+
+func TestStoppingNodeAsksWorkerToMove(t *testing.T) {
 	s, stop := serveWithLameDuck(t, mpreg.Config{})
-	nodetest.Acquainted(t, s, nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}}))
-	const offer = `{"fun":"f","sharded":true}`
-	first := registerMovable(t, s, offer)
+	alsoStopping, stopOther := serveWithLameDuck(t, mpreg.Config{Peers: []string{s.URL()}})
+	busy := nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}, MaxInFlight: 1})
+	nodetest.Acquainted(t, s, alsoStopping, busy)
+	testkit.Eventually(t, "the node has joined", func() bool { return busy.Status().Ready })
+	fill(t, busy)
+	w := registerWith(t, s, `"stop_notice":true,`)
 	stop()
-	if got := first.Next(); got != drainNotice {
-		t.Fatalf("got %s, want %s", got, drainNotice)
+	stopOther()
+	condition := nextCondition(t, w)
+	for what, row := range map[string]struct {
+		node *mpreg.Server
+		want int
+	}{
+		"the same node":      {s, http.StatusConflict},
+		"a stopping node":    {alsoStopping, http.StatusConflict},
+		"an unrelated node":  {nodetest.Serve(t, mpreg.Config{}), http.StatusConflict},
+		"a node that's busy": {busy, http.StatusSwitchingProtocols},
+	} {
+		if got := handshake(t, row.node, condition); got != row.want {
+			t.Errorf("%s: got status %d, want %d", what, got, row.want)
+		}
 	}
-	second := registerMovable(t, s, offer)
-	if got := second.Next(); got != drainNotice {
-		t.Fatalf("on the second connection: got %s, want %s", got, drainNotice)
-	}
-	for key := range 20 { // none moves
-		wantServes(t, s, first, key)
-	}
-	first.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
-	wantServes(t, s, second, 0)
+	nextCondition(t, w)
+	nextCondition(t, registerWith(t, s, `"stop_notice":true,`)) // a worker that starts now is accepted
 }
 
-func TestWorkerIsNotSentAway(t *testing.T) {
-	for name, row := range map[string]struct{ others, maxLinks int }{"no other node": {0, 0}, "few free links": {1, 3}} {
+// fill makes a node with a MaxInFlight of 1 reject a call.
+func fill(t *testing.T, s *mpreg.Server) {
+	client := nodetest.Connect(t, s.URL())
+	s.MustRegister("overflow", func() bool {
+		_, err := client.Call(t.Context(), "overflow")
+		return errors.Is(err, mpreg.ResourceExhausted)
+	})
+	if rejected, err := mpreg.Call[bool](t.Context(), client, "overflow"); !rejected {
+		t.Fatalf("the node has rejected no call: %v", err)
+	}
+}
+
+func TestWorkerIsNotAskedToMove(t *testing.T) {
+	for name, row := range map[string]struct {
+		others int
+		fields string
+	}{"no other node": {0, `"stop_notice":true,`}, "a released SDK": {1, ""}} {
 		t.Run(name, func(t *testing.T) {
-			s, stop := serveWithLameDuck(t, mpreg.Config{MaxLinks: row.maxLinks})
+			s, stop := serveWithLameDuck(t, mpreg.Config{})
 			for range row.others {
 				nodetest.Acquainted(t, s, nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}}))
 			}
-			w := registerMovable(t, s, `{"fun":"f"}`)
+			w := registerWith(t, s, row.fields)
 			stop()
-			testkit.Delay(200 * time.Millisecond) // for a notice to arrive
-			wantServes(t, s, w, 0)
+			testkit.Delay(100 * time.Millisecond) // for a notice to arrive
+			result := testkit.Later(func() (int, error) { return mpreg.Call[int](t.Context(), s.Client(), "f") })
+			w.Respond(w.NextCall(), "7")
+			if got := testkit.Within(t, "the call", result); got.Value != 7 {
+				t.Errorf("got %v, want 7", got)
+			}
 		})
 	}
 }

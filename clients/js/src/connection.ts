@@ -90,6 +90,20 @@ export class Connection {
     for (const link of this.#links) link.acknowledge(u, n, bytes);
   }
 
+  /** Replaces the current link with one to a node that meets a condition, and reports whether it has. The link stays open. */
+  async replace(link: Link, condition?: string): Promise<boolean> {
+    if (this.#moving || this.current() !== link) return false;
+    this.#moving = true;
+    const next = await dial(this.config, this.#order, this.closing, condition).catch(() => undefined);
+    this.#moving = false;
+    if (!next || this.current() !== link) {
+      next?.close("the link is no longer needed");
+      return false;
+    }
+    this.#adopt(next);
+    return true;
+  }
+
   close(): void {
     if (this.#state.name === "pausing") this.#state.cancel();
     this.#state = { name: "closed" };
@@ -151,7 +165,7 @@ export class Connection {
     for (const waiter of waiters) waiter.connected(link);
   }
 
-  /** Follows a node's advice to look for a better one. The link serves until there is one. Workers do not move. */
+  /** Follows a node's advice to look for a better one. The link serves until there is one. Workers do not follow it. */
   async #follow(link: Link, move: Incoming): Promise<void> {
     if (move.home) this.#order.home = move.home;
     const mayMove = () => this.current() === link && !this.workers;

@@ -14,9 +14,9 @@ const dialStagger = 250;
 /**
  * Returns the first link that opens, or throws an MpregError when every URL has failed once. It dials the next URL
  * as soon as one fails or has not responded for 250 ms. While it waits for those that do not respond, it keeps
- * redialing those that failed.
+ * redialing those that failed. Nodes that do not meet the condition decline.
  */
-export async function dial(config: Config, order: URLOrder, signal: AbortSignal): Promise<Link> {
+export async function dial(config: Config, order: URLOrder, signal: AbortSignal, condition = ""): Promise<Link> {
   const target = await readTarget(config);
   await preloadWebSocket(); // or the time that this takes would count against the first URL
   const lookup = order.hasConnected ? await shufflingLookup() : undefined;
@@ -39,7 +39,7 @@ export async function dial(config: Config, order: URLOrder, signal: AbortSignal)
 
   async function attempt(url: string, count: number): Promise<void> {
     try {
-      const link = await Link.open(url, target, config, finished.signal, { lookup, mobility: order.subprotocol(urls) });
+      const link = await Link.open(url, target, config, finished.signal, { lookup, mobility: order.subprotocol(urls, condition) });
       if (finished.signal.aborted) link.close("another node responded first");
       else winner.resolve(link);
       finished.abort();

@@ -106,9 +106,16 @@ export class Registry implements WorkerListener {
       case "input-end":
         return session.calls.get(message.u)?.receiveInput(message, size);
       case "draining":
-        if (session.state === "serving") session.state = "draining";
-        return link.retire(`${redact(link.url)} is draining`);
+        return this.#moveOn(session);
+      case "stopping": // the link serves as before until another node accepts
+        return void this.#connection.replace(link, message.condition).then((replaced) => replaced && this.#moveOn(session));
     }
+  }
+
+  /** Makes the workers register on another link. They stay registered on this one, until its node closes it. */
+  #moveOn(session: Session): void {
+    if (session.state === "serving") session.state = "draining";
+    session.link.retire(`${redact(session.link.url)} is draining`);
   }
 
   busyDrainingLink(): Link | undefined {
@@ -188,6 +195,7 @@ export class Registry implements WorkerListener {
       message_bytes: maxCallBytes,
       answers_canceled: true,
       drain_notice: true,
+      stop_notice: true,
       adaptive_window: true,
     });
     if (!response.error) {

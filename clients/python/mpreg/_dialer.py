@@ -41,6 +41,10 @@ class Dialer:
         """
         return await self._connect(self._order.next(failover=failover), on_message, "")
 
+    async def connect_elsewhere(self, on_message: MessageHandler, condition: str) -> Connection:
+        """Is like connect, for a worker whose node is stopping. Nodes that do not meet the condition decline."""
+        return await self._connect(self._order.next(failover=True), on_message, condition)
+
     async def move(self, current: Connection, move: Message) -> Connection | None:
         """Returns a connection to a node that meets the condition of a move message, if it finds one."""
         dials, urls = move.get("dials", 0), self.settings.urls
@@ -75,7 +79,7 @@ class Dialer:
         if settings.ssl and not secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
         subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else ["mpreg"]
-        if handler is None:  # a worker does not move
+        if handler is None or condition:  # a worker moves only when its node stops
             subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self.home}.{condition}")
         websocket = await open_websocket(
             url,

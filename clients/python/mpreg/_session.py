@@ -46,13 +46,16 @@ class Session:
         self._limit = 4 * self._max_call_bytes
         self._older_node = True
         self.draining: asyncio.Future[None] = self._loop.create_future()
+        self.stopping: asyncio.Future[str] = self._loop.create_future()  # the condition for another node
 
     @property
     def finished(self) -> bool:
         return self.connection.closed.done() and not self._calls
 
-    async def connect(self) -> None:
-        self.connection = await self._cluster._client.dialer.connect(self._receive)
+    async def connect(self, condition: str = "") -> None:
+        dialer = self._cluster._client.dialer
+        connecting = dialer.connect_elsewhere(self._receive, condition) if condition else dialer.connect(self._receive)
+        self.connection = await connecting
         self.connection.closed.add_done_callback(lambda _: self._cancel_calls())
 
     async def register(self) -> None:
@@ -75,7 +78,7 @@ class Session:
             log.warning("mpreg: %s", error.message)
 
     async def _offer(self, offers: list[dict[str, Any]]) -> None:
-        features = {"answers_canceled": True, "drain_notice": True, "adaptive_window": True}
+        features = {"answers_canceled": True, "drain_notice": True, "stop_notice": True, "adaptive_window": True}
         hello = {"what": "HELLO", "message_bytes": self._max_call_bytes, **features, "offers": offers}
         if self._cluster_id:
             hello["cluster_id"] = self._cluster_id
@@ -136,6 +139,8 @@ class Session:
                 connection._finish(self._notices[u], message)
             case "draining" if not self.draining.done():
                 self.draining.set_result(None)
+            case "stopping" if not self.stopping.done():
+                self.stopping.set_result(message["condition"])
 
     def _start(self, u: str, message: dict[str, Any]) -> None:
         named = self._registrations.get(message["command"])

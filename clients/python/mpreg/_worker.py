@@ -27,7 +27,6 @@ from ._threads import ThreadPool
 THREADS = 64  # calls of a function that is not async that can run at once
 
 _MIN_BACKOFF, _MAX_BACKOFF = 0.25, 10.0  # seconds
-_MAX_BACKOFF_WHILE_MOVING = 0.5  # the time that its node takes to stop must not delay a worker's return
 
 
 class Worker:
@@ -127,23 +126,35 @@ class Worker:
             else:
                 # Whoever saw the failure should also see its end.
                 log.log(logging.WARNING if reported else logging.INFO, "mpreg: connected and registered")
+                session = await self._follow_moves(session)
                 backoff, reported, connection = _MIN_BACKOFF, set(), session.connection
-                await _first_of(connection.closed, session.draining)
                 if session.draining.done():  # the node may need the functions until it closes the connection
                     log.info("mpreg: the node at %s is draining; registering with another", connection.url)
                     continue
                 reported.add(reason := connection.closed.result())
                 log.warning("mpreg: lost the connection to %s: %s; reconnecting", connection.url, reason)
-            if not all(earlier.connection.closed.done() for earlier in self._sessions):
-                backoff = min(backoff, _MAX_BACKOFF_WHILE_MOVING)
             await asyncio.sleep(backoff * random.uniform(0.5, 1))
             backoff = min(2 * backoff, _MAX_BACKOFF)
 
-    async def _open_session(self) -> Session:
+    async def _follow_moves(self, session: Session) -> Session:
+        """Registers elsewhere whenever a stopping node asks. It returns the session that closes or drains instead."""
+        while True:
+            await _first_of(session.connection.closed, session.draining, session.stopping)
+            if session.connection.closed.done() or session.draining.done():
+                return session
+            url, condition = session.connection.url, session.stopping.result()
+            try:
+                session = await self._open_session(condition)
+            except Error:  # the session still serves, and its node will ask again
+                session.stopping = asyncio.get_running_loop().create_future()
+            else:
+                log.info("mpreg: the node at %s is stopping; registered with another", url)
+
+    async def _open_session(self, condition: str = "") -> Session:
         pools = self._pools if self.threads is self._shared_pool else {}
         threads = {name: pools.get(name, self.threads) for name in self._registrations}
         session = Session(self.cluster, self._registrations, threads, self._cluster_id)
-        await session.connect()
+        await session.connect(condition)
         self._sessions = [*(other for other in self._sessions if not other.finished), session]
         try:
             await session.register()

@@ -15,7 +15,7 @@ from unittest import mock
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _addresses, _connection, _dialer, _token, _transport, _worker
+from mpreg import _addresses, _connection, _dialer, _token, _transport
 from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
@@ -276,27 +276,3 @@ class EnvironmentTest(AsyncCase):
             self.assertIn(name, (await self.fails(self.cluster().call("f"), mpreg.INVALID_ARGUMENT, "no")).message)
         self.write(".env", 'MPREG_TOKEN="unterminated\n')
         self.assertRaisesRegex(mpreg.Error, "MPREG_TOKEN in .env", mpreg.Cluster)
-
-
-class WorkerBackoff(AsyncCase):
-    async def test_stays_short_until_the_stopping_node_has_closed(self):
-        def register_and_send_away(peer, message):
-            peer.send({"role": "server-response", "u": message["u"], "r": "ADDED", "error": None})
-            node.reject = lambda _: "503 Service Unavailable"
-            peer.send({"role": "draining"})
-
-        async def sleep(seconds):
-            pauses.append(seconds)
-            if len(pauses) == 6:
-                node.peers[0].close(1001, "drained")
-                await worker._sessions[0].connection.closed
-            elif len(pauses) == 12:
-                raise mpreg.Error(mpreg.CANCELED, "enough")
-
-        node, pauses = self.node(register_and_send_away), []
-        worker = mpreg.Worker(node.url, functions=[mpreg.function(name="f")(lambda: None)])
-        with mock.patch.multiple(_worker, asyncio=mock.Mock(wraps=asyncio, sleep=sleep), log=mock.Mock()):
-            _worker.asyncio.FIRST_COMPLETED = asyncio.FIRST_COMPLETED
-            await self.fails(worker._stay_registered(), mpreg.CANCELED, mock.ANY)
-        self.assertLessEqual(max(pauses[:6]), 0.5)
-        self.assertGreaterEqual(pauses[-1], 5)

@@ -25,6 +25,8 @@ type condition struct {
 	Nodes int `json:"nodes,omitempty"`
 	// FewerThan requires the candidate to have fewer clients than this number. Zero allows any number.
 	FewerThan int `json:"fewer_than,omitempty"`
+	// Worker marks a worker whose node is stopping. Even a busy node accepts it, because its calls would otherwise fail.
+	Worker bool `json:"worker,omitempty"`
 }
 
 // maxLocBytes limits the locs of a condition, so that a handshake fits the header limits of proxies.
