@@ -140,6 +140,22 @@ test("a running function can use its worker's own client while the only node dra
   assert.deepEqual(summary(await peer.next()), ["w1", "accepted"]);
 });
 
+test("a worker whose stopping node is its only one keeps serving and calling", async (t) => {
+  const dials = new Queue();
+  let inUse = false;
+  const node = await fakeNode(t, { accept: () => !inUse || void dials.push(true) });
+  const { cluster, peer } = await registered(t, { f: () => "served" }, [node]);
+  inUse = true;
+  peer.send({ role: "stopping", condition: "c" });
+  await dials.next();
+  const own = cluster.call("own");
+  await peer.answer("accepted");
+  assert.equal(await own, "accepted");
+  peer.call("w1", "f");
+  assert.deepEqual(summary(await peer.next()), ["w1", "served"]);
+  assert.deepEqual(cluster.logged.values, []);
+});
+
 test("a worker unregisters from a link that it has left for another reason", async (t) => {
   const nodes = await twoNodes(t);
   const { cluster, peer: old } = await registered(t, { f() {} }, nodes);
