@@ -27,10 +27,12 @@ const feedHint = "if a stream or an HTTP handler never ends by itself, cancel it
 	"(see docs/guides/web-services.md)"
 
 // The pauses between a stopping node's requests that its workers move. They start short, because a name with several
-// addresses may lead a worker back by chance. A load balancer leads it back until it has noticed.
+// addresses may lead a worker back by chance. A load balancer leads it back until it has noticed. Each attempt costs a
+// worker that cannot move a handshake and a token, so a longer period has longer pauses.
 const (
-	minMovePause = 50 * time.Millisecond
-	maxMovePause = 400 * time.Millisecond
+	firstMovePause = 50 * time.Millisecond
+	movePause      = 400 * time.Millisecond
+	movesPerPeriod = 12
 )
 
 // lameDuck keeps serving while load balancers notice that the node is no longer ready, and while workers register with
@@ -43,7 +45,7 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	s.node.Enter(nodestate.LameDuck)
 	s.node.Log.Info("node entering lame-duck period", "for", period)
 	end := time.After(period)
-	for pause := minMovePause; ; pause = min(2*pause, maxMovePause) {
+	for pause := firstMovePause; ; pause = min(2*pause, max(movePause, period/movesPerPeriod)) {
 		s.sessions.AskWorkersToMove()
 		select {
 		case <-time.After(pause):

@@ -1,7 +1,6 @@
 package conformance_test
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -42,9 +41,10 @@ func workerMoves(c *cell) {
 	w.proxy.Redirect(c.entry.URL())
 	w.node = c.entry.Server
 	testkit.Eventually(c, "the worker has moved", w.registered)
-	if !slices.ContainsFunc(stopping.Functions(), func(f mpreg.FunctionInfo) bool { return f.Name == w.marker() }) {
-		c.Error("the worker no longer serves on the stopping node")
-	}
+	testkit.Eventually(c, "the worker has left the stopping node", func() bool {
+		c.wantUsable()
+		return stopping.Status().LinkKinds.Workers == 0
+	})
 	stopping.endLameDuck()
 	testkit.Eventually(c, "the node drains", func() bool { return stopping.Ready(c.ctx) != nil })
 	c.wantUsable()

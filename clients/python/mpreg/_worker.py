@@ -139,29 +139,43 @@ class Worker:
     async def _follow_moves(self, session: Session) -> Session:
         """Registers elsewhere whenever a stopping node asks. It returns the session that closes or drains instead."""
         while True:
-            await _first_of(session.connection.closed, session.draining, session.stopping)
-            if session.connection.closed.done() or session.draining.done():
+            ends = session.connection.closed, session.draining
+            await _first_of(*ends, session.stopping)
+            if any(end.done() for end in ends):
                 return session
-            url, condition = session.connection.url, session.stopping.result()
+            successor = self._new_session()
+            connecting = asyncio.create_task(successor.connect(session.stopping.result()))
             try:
-                session = await self._open_session(condition)
-            except Error:  # the session still serves, and its node will ask again
-                session.stopping = asyncio.get_running_loop().create_future()
-            else:
-                log.info("mpreg: the node at %s is stopping; registered with another", url)
+                await _first_of(*ends, connecting)
+            finally:
+                connecting.cancel()  # a dial that hangs must not delay the one after the drain
+            session.stopping = asyncio.get_running_loop().create_future()
+            with contextlib.suppress(Error):  # the session still serves, and its node will ask again
+                if connecting.done():
+                    connecting.result()
+                    await self._register(successor)
+                    log.info("mpreg: the node at %s is stopping; registered with another", session.connection.url)
+                    session.leave_soon()
+                    session = successor
 
-    async def _open_session(self, condition: str = "") -> Session:
+    async def _open_session(self) -> Session:
+        session = self._new_session()
+        await session.connect()
+        await self._register(session)
+        return session
+
+    def _new_session(self) -> Session:
         pools = self._pools if self.threads is self._shared_pool else {}
         threads = {name: pools.get(name, self.threads) for name in self._registrations}
-        session = Session(self.cluster, self._registrations, threads, self._cluster_id)
-        await session.connect(condition)
+        return Session(self.cluster, self._registrations, threads, self._cluster_id)
+
+    async def _register(self, session: Session) -> None:
         self._sessions = [*(other for other in self._sessions if not other.finished), session]
         try:
             await session.register()
         except Error:
             await session.leave()  # an earlier HELLO may have succeeded
             raise
-        return session
 
     def _watch_stdin(self, loop: asyncio.AbstractEventLoop, pipe: int) -> None:
         """Leaves when the supervising node closes standard input."""
