@@ -13,7 +13,7 @@
 # MPREG_LAME_DUCK plus MPREG_DRAIN_TIMEOUT (30 s by default). Large intermediate results spill to /tmp; a tmpfs
 # counts as memory, so under a memory limit mount a volume there instead.
 #
-# To package your own program that embeds a node, build it instead of ./cmd/mpreg.
+# To package your own program that embeds a node, start from shop/Dockerfile.
 FROM alpine:3 AS certificates
 
 FROM scratch

@@ -31,8 +31,14 @@ func read(t *testing.T, name string) string {
 
 func readKubernetes(t *testing.T) (service core.Service, set apps.StatefulSet, budget policy.PodDisruptionBudget) {
 	t.Helper()
-	objects := []any{&service, &set, &budget}
-	documents := strings.Split(read(t, "kubernetes.yaml"), "\n---\n")
+	decode(t, "kubernetes.yaml", &service, &set, &budget)
+	return service, set, budget
+}
+
+// decode reads the documents of a manifest into objects, and rejects unknown fields.
+func decode(t *testing.T, name string, objects ...any) {
+	t.Helper()
+	documents := strings.Split(read(t, name), "\n---\n")
 	if len(documents) != len(objects) {
 		t.Fatalf("want %d objects, got %d", len(objects), len(documents))
 	}
@@ -41,7 +47,6 @@ func readKubernetes(t *testing.T) (service core.Service, set apps.StatefulSet, b
 			t.Fatalf("object %d: %v", i, err)
 		}
 	}
-	return service, set, budget
 }
 
 func TestKubernetes(t *testing.T) {
@@ -150,9 +155,11 @@ func TestSystemdRunsWorkers(t *testing.T) {
 
 // TestImageHasRootCertificates: the last stage has a bundle in the first place where crypto/x509 looks.
 func TestImageHasRootCertificates(t *testing.T) {
-	directory := find(t, "Dockerfile", `^FROM scratch\n(?s:.*)^COPY .*/ca-certificates\.crt (.*)`)
-	if directory != "/etc/ssl/certs/" {
-		t.Errorf("the certificates are in %s", directory)
+	for _, name := range []string{"Dockerfile", "shop/Dockerfile"} {
+		directory := find(t, name, `^FROM scratch\n(?s:.*)^COPY .*/ca-certificates\.crt (.*)`)
+		if directory != "/etc/ssl/certs/" {
+			t.Errorf("%s has the certificates in %s", name, directory)
+		}
 	}
 }
 
