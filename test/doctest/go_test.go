@@ -39,6 +39,9 @@ func TestGo(t *testing.T) {
 			if d.name == firstServicesPage && fileHeader.MatchString(block) {
 				continue // TestFirstServices runs it
 			}
+			if d.name == kubernetesPage && fileHeader.MatchString(block) {
+				continue // TestKubernetesTutorialBuilds compiles it, and test/kubetest runs it
+			}
 			if !strings.Contains(strings.Join(examples, ""), bare(block)) {
 				t.Errorf("%s shows code that no example runs:\n%s", d.name, block)
 			}
