@@ -13,6 +13,7 @@ ignore (
 	./test/compare/values
 	./test/compare/workloads
 	./test/hosttest
+	./test/kubetest
 	./test/loadtest
 	./test/memorytest
 	./test/proxytest
