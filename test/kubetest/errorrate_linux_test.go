@@ -23,10 +23,9 @@ const (
 
 // testOverload sends twice the caller's rate limit, which is twice what the worker can do. So calls are rejected both before
 // and after they are routed.
-func testOverload(t *testing.T, metrics prometheus) {
+func testOverload(t *testing.T, c *cluster, metrics prometheus) {
 	t.Setenv("MPREG_TOKEN_FILE", "tls/batch.token")
-	client := newClient(t)
-	compareErrorRate(t, metrics, client, func(outcomes *tally) {
+	compareErrorRate(t, metrics, c.awaitPods(t, replicas, ordersLabels)[0], func(client *mpreg.Client, outcomes *tally) {
 		offer(t, client, outcomes, 2*batchRate, 20*time.Second)
 	})
 }
@@ -42,10 +41,7 @@ func testKilledPod(t *testing.T, c *cluster, metrics prometheus) {
 		t.Fatalf("no pod provides %s:\n%s", slowFunction, functions)
 	}
 	// No node can count the calls that die with the node to which their client is connected.
-	t.Setenv("MPREG_URL", "wss://"+pods[(i+1)%len(pods)].endpoint("mpreg"))
-	t.Setenv("MPREG_TLS_SERVER_NAME", "shop.default.svc")
-	client := newClient(t)
-	compareErrorRate(t, metrics, client, func(outcomes *tally) {
+	compareErrorRate(t, metrics, pods[(i+1)%len(pods)], func(client *mpreg.Client, outcomes *tally) {
 		var killer sync.WaitGroup
 		defer killer.Wait()
 		killer.Go(func() {
@@ -73,20 +69,25 @@ func offer(t *testing.T, client *mpreg.Client, outcomes *tally, perSecond int, d
 	}
 }
 
-// compareErrorRate checks that the dashboard's error rate of an incident is within a tenth of what its caller has counted.
-// The function is idle for two scrapes on each side, so that the panel's window holds exactly the counted calls.
-func compareErrorRate(t *testing.T, metrics prometheus, client *mpreg.Client, incident func(*tally)) {
+// compareErrorRate checks that the dashboard's error rate of an incident is within a tenth of what a client of the pod has counted.
+func compareErrorRate(t *testing.T, metrics prometheus, entry *pod, incident func(*mpreg.Client, *tally)) {
 	t.Helper()
+	t.Setenv("MPREG_URL", "wss://"+entry.endpoint("mpreg"))
+	t.Setenv("MPREG_TLS_SERVER_NAME", "shop.default.svc")
+	client := newClient(t)
 	_, err := client.Call(t.Context(), slowFunction) // the function works before the incident
 	testkit.Must(t, err)
-	metrics.awaitScrapes(t, 2*replicas)
-	start := time.Now()
-	metrics.awaitScrapes(t, 2*replicas)
-	var outcomes tally
-	incident(&outcomes)
-	metrics.awaitScrapes(t, 2*replicas)
+	metrics.nextScrape(t, entry)
 
-	samples, err := metrics.query(t.Context(), errorRateQuery(t, time.Since(start)))
+	// The panel's window runs from one scrape to another, so that it holds exactly the counted calls. In any other window,
+	// Prometheus would extrapolate calls into the idle time at its ends.
+	const margin = 10 * time.Millisecond
+	start := metrics.nextScrape(t, entry).Add(-margin)
+	var outcomes tally
+	incident(client, &outcomes)
+	end := metrics.nextScrape(t, entry).Add(margin)
+
+	samples, err := metrics.queryAt(t.Context(), errorRateQuery(t, end.Sub(start)), end)
 	if err != nil || len(samples) != 1 {
 		t.Fatalf("the panel shows %v, %v; want one series", samples, err)
 	}

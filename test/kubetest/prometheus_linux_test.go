@@ -40,7 +40,11 @@ func (s sample) number() float64 {
 }
 
 func (p prometheus) query(ctx context.Context, expr string) ([]sample, error) {
-	target := "http://" + string(p) + "/api/v1/query?query=" + url.QueryEscape(expr)
+	return p.queryAt(ctx, expr, time.Now())
+}
+
+func (p prometheus) queryAt(ctx context.Context, expr string, at time.Time) ([]sample, error) {
+	target := "http://" + string(p) + "/api/v1/query?" + url.Values{"query": {expr}, "time": {at.Format(time.RFC3339Nano)}}.Encode()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, target, http.NoBody)
 	if err != nil {
 		return nil, err
@@ -73,6 +77,21 @@ func (p prometheus) awaitScrapes(t *testing.T, n int) {
 		}
 		return nil
 	})
+}
+
+// nextScrape waits for a successful scrape of a pod, and returns its time.
+func (p prometheus) nextScrape(t *testing.T, target *pod) (at time.Time) {
+	t.Helper()
+	expr := fmt.Sprintf("timestamp(mpreg_ready{pod=%q}) * 1000 > %d", target.Metadata.Name, time.Now().UnixMilli())
+	await(t, "a scrape of "+target.Metadata.Name, func() error {
+		samples, err := p.query(t.Context(), expr)
+		if err != nil || len(samples) != 1 {
+			return fmt.Errorf("got %v, %v", samples, err)
+		}
+		at = time.UnixMilli(int64(samples[0].number()))
+		return nil
+	})
+	return at
 }
 
 // podMonitorDefinition lets the API server store a PodMonitor. The tests of the directory deploy check its fields.

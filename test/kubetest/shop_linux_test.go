@@ -42,7 +42,7 @@ func testShop(t *testing.T, c *cluster) {
 	metrics.awaitScrapes(t, 2*replicas)
 
 	t.Run("Changes", func(t *testing.T) { testChanges(t, c, metrics) })
-	t.Run("Overload", func(t *testing.T) { testOverload(t, metrics) })
+	t.Run("Overload", func(t *testing.T) { testOverload(t, c, metrics) })
 	t.Run("KilledPod", func(t *testing.T) { testKilledPod(t, c, metrics) })
 }
 
