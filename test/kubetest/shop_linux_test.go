@@ -188,7 +188,7 @@ func wantDenied(t *testing.T, p *pod, flags ...string) error {
 	out, err := p.mpreg(t, append([]string{"call", "orders.Place", `{"Article": "pen"}`}, flags...)...)
 	if err == nil {
 		t.Errorf("%s has placed an order: %s", p.Metadata.Name, out) // even a pod that is stopping must not
-		return nil
+		return errors.New("the call was allowed")
 	}
 	if text := err.Error(); !strings.Contains(text, "permission_denied") || !strings.Contains(text, "node_call") {
 		return err
