@@ -20,6 +20,7 @@ data:
   MPREG_STRICT_SECURITY: "true"
   MPREG_LAME_DUCK: 10s
   MPREG_MAX_LEASE_BYTES: 256MiB # twice this must fit into the volume tmp
+  GOMEMLIMIT: 210MiB # about 85% of what the containers' memory limit leaves; change both together
   MPREG_URL: wss://127.0.0.1:6747 # for "kubectl exec deployment/orders -- /mpreg doctor"
 ---
 # The nodes of all services find each other through this name.

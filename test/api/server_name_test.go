@@ -62,8 +62,8 @@ func TestServerNameIsVerified(t *testing.T) {
 		"the name before the files":      {nameless, []mpreg.ClientOption{name, files}, ""},
 		"WithTLS":                        {nameless, []mpreg.ClientOption{mpreg.WithTLS(own), name}, ""},
 		"WithTLS with a name":            {byAddress, []mpreg.ClientOption{mpreg.WithTLS(pinned), name}, ""},
-		"no name":                        {nameless, []mpreg.ClientOption{files}, "set MPREG_TLS_SERVER_NAME"},
-		"another name":                   {nameless, []mpreg.ClientOption{files, mpreg.WithTLSServerName("bank")}, "not bank"},
+		"no name":                        {nameless, []mpreg.ClientOption{files}, "add the address to the certificate, or set MPREG_TLS_SERVER_NAME"},
+		"another name":                   {nameless, []mpreg.ClientOption{files, mpreg.WithTLSServerName("bank")}, "not bank; set MPREG_TLS_SERVER_NAME"},
 		"a certificate for the URL only": {byAddress, []mpreg.ClientOption{files, name}, sharedName},
 		"the system's CAs":               {nameless, []mpreg.ClientOption{name}, "TLS handshake"},
 	} {
@@ -71,10 +71,6 @@ func TestServerNameIsVerified(t *testing.T) {
 		if row.says == "" && err != nil || row.says != "" && (!errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), row.says)) {
 			t.Errorf("%s: got %v, want %q", what, err, row.says)
 		}
-	}
-	_, err := nodetest.Connect(t, nameless.URL(), files, mpreg.WithTLSServerName("bank")).Call(t.Context(), "echo", 1)
-	if strings.Contains(err.Error(), "add the address") {
-		t.Errorf("a wrong name gets the hint for an address: %v", err)
 	}
 	if own.ServerName != "" {
 		t.Errorf("the program's own configuration now has the name %q", own.ServerName)

@@ -20,6 +20,7 @@ func TestPrivateCA(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
 	s := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key}, mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{}, "secret")))
+	mutual := nodetest.Serve(t, mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File})
 	plain := strings.Replace(s.URL(), "wss", "ws", 1)
 	eachLanguage(t, func(t *testing.T, l language) {
 		for _, row := range []struct {
@@ -30,6 +31,7 @@ func TestPrivateCA(t *testing.T) {
 			{"JavaScript", []string{"NODE_EXTRA_CA_CERTS=" + ca.File}, "connected\n"},
 			{"Python", []string{"SSL_CERT_FILE=" + ca.File}, "connected\n"},
 			{"Python", []string{"TEST_CA=" + ca.File, "MPREG_TOKEN=secret\n"}, "connected\n"},
+			{"Python", []string{"SSL_CERT_FILE=" + ca.File, "MPREG_URL=" + mutual.URL()}, "requires a client certificate, set MPREG_TLS_CERT"},
 			{"Python", nil, "; to trust a private CA, set SSL_CERT_FILE"},
 			{"Python", []string{"MPREG_URL=" + plain}, "; if the node uses TLS, use wss://"},
 			{"Python", []string{"MPREG_URL=" + strings.Replace(plain, "//", "//user:pw@", 1) + "/?k=v"}, "cannot connect to " + plain + "/: "},

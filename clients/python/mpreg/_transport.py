@@ -72,6 +72,8 @@ def _handshake_failure(head: Head, secure: bool, reason: str) -> str:
     failure = f"websocket handshake failed with HTTP {head.status}"
     if head.redirect is not None:
         return f"{failure}; a client with a token follows no redirect, so give it the final URL"
+    if head.status == 401 and secure:
+        return f"{failure}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY, or ssl="
     if head.status in (200, 426):
         return f"{failure}; check the URL's path, and that any proxy forwards the headers Upgrade and Connection"
     return failure + tls_hint if head.status == 400 else failure  # 400 is how a TLS server rejects plain HTTP
