@@ -37,3 +37,10 @@ func TestAppendCancelEscapes(t *testing.T) {
 		t.Errorf("got %+v, %v; want U %v", c, err, u)
 	}
 }
+
+func TestStopVectors(t *testing.T) {
+	eachVector(t, "worker_stopping.json", func(t *testing.T, v vector, released bool) {
+		notice := load[struct{ Condition string }](t, v.Decoded)
+		checkMessage(t, compact(string(v.Message)), wire.StopMessage(notice.Condition), released)
+	})
+}

@@ -37,7 +37,9 @@ func TestProtocolExamples(t *testing.T) {
 			sent[compact(string(v.Message))] = true
 		}
 	}
-	for _, file := range []string{"response.json", "item.json", "event.json", "cancel.json", "ack.json", "worker_response.json", "worker_call.json"} {
+	for _, file := range []string{
+		"response.json", "item.json", "event.json", "cancel.json", "ack.json", "worker_response.json", "worker_call.json", "worker_stopping.json",
+	} {
 		for _, v := range vectors[vector](t, file) {
 			answered[compact(string(v.Message))] = true
 		}

@@ -118,12 +118,13 @@ class DialTest(AsyncCase):
 
         async with await asyncio.start_server(reject, "127.0.0.1", 0) as server:
             url = f"ws://127.0.0.1:{server.sockets[0].getsockname()[1]}"
+            proxy = "that any proxy forwards the headers Upgrade and Connection"
             for response, want in [  # noqa: B007 - reject reads it
                 (b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\nno", "with HTTP 403"),
                 (b"HTTP/1.1 502 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nno", "with HTTP 502"),
                 (b"HTTP/1.1 503\r\nContent-Length: 99999999\r\n\r\n", "with HTTP 503"),
                 (b"HTTP/1.0 404 Not Found\n\n", "with HTTP 404"),
-                (b"HTTP/1.1 200 OK\r\n\r\n<html>", "with HTTP 200"),
+                (b"HTTP/1.1 200 OK\r\n\r\n<html>", f"with HTTP 200; check the URL's path, and {proxy}"),
                 (b"HTTP/1.0 400 Bad Request\r\n\r\n", "with HTTP 400; if the node uses TLS, use wss://"),
                 (b"\x15\x03\x03", "no valid response to the websocket handshake; if the node uses TLS, use wss://"),
             ]:
