@@ -25,7 +25,7 @@ func TestComplete(t *testing.T) {
 		want  string // words that fit
 	}{
 		{"p", "peers ping"},
-		{"peers --tls-", "--tls-cert --tls-key"},
+		{"peers --tls-", "--tls-cert --tls-key --tls-server-name"},
 		{"peers --wi", "--wide"},
 		{"peers -o ", "text json"},
 		{"peers --output j", "json"},
