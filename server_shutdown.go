@@ -26,13 +26,14 @@ var errDrainDeadline = errors.New("drain timeout exceeded")
 const feedHint = "if a stream or an HTTP handler never ends by itself, cancel it in the first BeforeDrain function " +
 	"(see docs/guides/web-services.md)"
 
-// The pauses between a stopping node's requests that its workers move. They start short, because a name with several
-// addresses may lead a worker back by chance. A load balancer leads it back until it has noticed. Each attempt costs a
-// worker that cannot move a handshake and a token, so a longer period has longer pauses.
+// A stopping node asks its workers to move during the last moveTime of its lame-duck period. That is enough to register
+// elsewhere, and for the cluster to learn it. An earlier move would do harm: while a worker serves two nodes, both fill
+// its concurrency limit, and it cannot leave this one, whose requests and resources may still need it.
+//
+// The node asks again after each movePause, because a load balancer or a name with several addresses may lead back to it.
 const (
-	firstMovePause = 50 * time.Millisecond
-	movePause      = 400 * time.Millisecond
-	movesPerPeriod = 12
+	moveTime  = time.Second
+	movePause = 100 * time.Millisecond
 )
 
 // lameDuck keeps serving while load balancers notice that the node is no longer ready, and while workers register with
@@ -44,11 +45,15 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	}
 	s.node.Enter(nodestate.LameDuck)
 	s.node.Log.Info("node entering lame-duck period", "for", period)
-	end := time.After(period)
-	for pause := firstMovePause; ; pause = min(2*pause, max(movePause, period/movesPerPeriod)) {
-		s.sessions.AskWorkersToMove()
+	end, move := time.After(period), time.After(period-moveTime)
+	if s.node.LameDuckEnd() != nil {
+		end = nil
+	}
+	for {
 		select {
-		case <-time.After(pause):
+		case <-move:
+			s.sessions.AskWorkersToMove()
+			move = time.After(movePause)
 			continue
 		case <-end:
 		case <-s.node.LameDuckEnd():

@@ -77,7 +77,7 @@ func WithKill(ctx, alive context.Context) context.Context {
 
 type lameDuckEndKey struct{}
 
-// WithLameDuckEnd returns a context for Start that ends the lame-duck period as soon as end is closed. Tests
+// WithLameDuckEnd returns a context for Start that makes the lame-duck period last until end is closed. Tests
 // with real load balancers cannot use a fake clock.
 func WithLameDuckEnd(ctx context.Context, end <-chan struct{}) context.Context {
 	return context.WithValue(ctx, lameDuckEndKey{}, end)

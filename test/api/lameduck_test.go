@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gorilla/websocket"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/nodestate"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -85,6 +87,33 @@ func TestDrainTimeoutFollowsLameDuck(t *testing.T) {
 		testkit.Eventually(t, "the call", func() bool { return s.Status().InFlight == 1 })
 		testkit.Must(t, errors.Join(stop(), (<-call).Err))
 	})
+}
+
+// TestWorkerMovesInLastSecond checks that a worker gets enough time to move, but does not serve two nodes for long.
+func TestWorkerMovesInLastSecond(t *testing.T) {
+	for _, period := range []time.Duration{300 * time.Millisecond, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			network := testkit.NewNetwork("a", "b")
+			a := nodeOn(t, network, "a", mpreg.Config{LameDuck: period})
+			b := nodeOn(t, network, "b", mpreg.Config{Peers: []string{"ws://a:1"}})
+			stop := nodetest.Run(t, a)
+			nodetest.Run(t, b)
+			nodetest.Acquainted(t, a, b)
+			w := testkit.DialWorker(t, a.URL(), websocket.Dialer{NetDialContext: network.Dial})
+			w.Send(`{"role":"server","u":"h","server":{"what":"HELLO","drain_notice":true,"stop_notice":true,"offers":[{"fun":"f"}]}}`)
+			w.Next()
+
+			start := time.Now()
+			stopped := testkit.Later(func() (any, error) { return nil, stop() })
+			for i := range 3 {
+				want := max(period-time.Second, 0) + time.Duration(i)*100*time.Millisecond
+				if got := w.Next(); !strings.Contains(got, `"stopping"`) || time.Since(start) != want {
+					t.Errorf("period %v: got %s after %v, want a stop notice after %v", period, got, time.Since(start), want)
+				}
+			}
+			testkit.Must(t, errors.Join(w.Close(), (<-stopped).Err))
+		})
+	}
 }
 
 // TestLameDuckEndsEarly covers the cases in which waiting would serve no purpose.

@@ -1,6 +1,7 @@
 package conformance_test
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ func readyReplacement(c *cell) {
 }
 
 func workerMoves(c *cell) {
-	c.ownCluster(mpreg.Config{LameDuck: time.Hour})
+	c.ownCluster(mpreg.Config{LameDuck: time.Second})
 	stopping, w := c.entry, c.host.(*sdkWorker)
 	c.entry = c.addNode(settings{}, false)
 	c.connect(c.endpoint(callerToken))
@@ -41,10 +42,10 @@ func workerMoves(c *cell) {
 	w.proxy.Redirect(c.entry.URL())
 	w.node = c.entry.Server
 	testkit.Eventually(c, "the worker has moved", w.registered)
-	testkit.Eventually(c, "the worker has left the stopping node", func() bool {
-		c.wantUsable()
-		return stopping.Status().LinkKinds.Workers == 0
-	})
+	c.wantUsable()
+	if !slices.ContainsFunc(stopping.Functions(), func(f mpreg.FunctionInfo) bool { return f.Name == w.marker() }) {
+		c.Error("the worker no longer serves on the stopping node")
+	}
 	stopping.endLameDuck()
 	testkit.Eventually(c, "the node drains", func() bool { return stopping.Ready(c.ctx) != nil })
 	c.wantUsable()

@@ -1,6 +1,7 @@
 package protocoltest_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,9 +17,10 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
-// serveWithLameDuck runs a node whose lame-duck period begins with stop, and lasts until the test ends.
+// serveWithLameDuck runs a node whose lame-duck period begins with stop, and lasts until the test ends. By default
+// the node behaves as in the period's last second.
 func serveWithLameDuck(t *testing.T, cfg mpreg.Config) (s *mpreg.Server, stop func()) {
-	cfg.LameDuck, cfg.MaxMessageBytes = time.Hour, 1<<20
+	cfg.LameDuck, cfg.MaxMessageBytes = cmp.Or(cfg.LameDuck, time.Second), 1<<20
 	s = nodetest.NewServer(t, cfg)
 	ctx, cancel := context.WithCancel(nodestate.WithLameDuckEnd(t.Context(), t.Context().Done()))
 	served := testkit.Later(func() (bool, error) { return true, s.Serve(ctx) })
@@ -107,9 +109,14 @@ func TestWorkerIsNotAskedToMove(t *testing.T) {
 	for name, row := range map[string]struct {
 		others int
 		fields string
-	}{"no other node": {0, `"stop_notice":true,`}, "a released SDK": {1, ""}} {
+		period time.Duration
+	}{
+		"no other node":       {0, `"stop_notice":true,`, time.Second},
+		"a released SDK":      {1, "", time.Second},
+		"early in the period": {1, `"stop_notice":true,`, time.Hour},
+	} {
 		t.Run(name, func(t *testing.T) {
-			s, stop := serveWithLameDuck(t, mpreg.Config{})
+			s, stop := serveWithLameDuck(t, mpreg.Config{LameDuck: row.period})
 			for range row.others {
 				nodetest.Acquainted(t, s, nodetest.Serve(t, mpreg.Config{Peers: []string{s.URL()}}))
 			}

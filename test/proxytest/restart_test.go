@@ -18,7 +18,7 @@ import (
 
 // The test ends the period itself, because any fixed length is too short on a busy machine. The tests in deploy
 // compare the configured lengths with the health checks.
-var lameDuck = flag.Duration("lameduck", time.Hour, "longest lame-duck period of the nodes in TestRollingRestart")
+var lameDuck = flag.Duration("lameduck", time.Hour, "0 gives the nodes in TestRollingRestart no lame-duck period")
 
 // TestRollingRestart restarts each node under load. Both proxies serve the same cluster, so that the test
 // waits for each lame-duck period only once.

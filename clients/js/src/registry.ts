@@ -16,8 +16,8 @@ export interface Session {
   /** The workers whose HELLO was sent. */
   announced: Set<Worker>;
   calls: Map<string, Invocation>;
-  /** A session holds its link open until it is leaving. A draining node closes the link itself. A replaced one leaves soon. */
-  state: "serving" | "draining" | "replaced" | "leaving";
+  /** A session holds its link open until it is leaving. A draining node closes the link itself. */
+  state: "serving" | "draining" | "leaving";
   /** The node's limit, if it has stated one. */
   maxMessageBytes?: number;
 }
@@ -25,9 +25,6 @@ export interface Session {
 const maxCallBytes = 64 << 20; // the default limit of nodes
 const reregisterInterval = 2000;
 const confirmationTimeout = 5000;
-// The time for the cluster to learn that a worker has moved. Meanwhile both nodes fill maxConcurrent, and a call to all
-// nodes runs in the worker twice.
-const overlap = 500;
 
 const registries = new WeakMap<Connection, Registry>();
 
@@ -109,15 +106,15 @@ export class Registry implements WorkerListener {
       case "input-end":
         return session.calls.get(message.u)?.receiveInput(message, size);
       case "draining":
-        return this.#moveOn(session, "draining");
+        return this.#moveOn(session);
       case "stopping": // the link serves as before until another node accepts
-        return void this.#connection.replace(link, message.condition).then((replaced) => replaced && this.#moveOn(session, "replaced"));
+        return void this.#connection.replace(link, message.condition).then((replaced) => replaced && this.#moveOn(session));
     }
   }
 
-  /** Makes the workers register on another link. They stay registered on this one for now. */
-  #moveOn(session: Session, state: "draining" | "replaced"): void {
-    if (session.state === "serving") session.state = state;
+  /** Makes the workers register on another link. They stay registered on this one, until its node closes it. */
+  #moveOn(session: Session): void {
+    if (session.state === "serving") session.state = "draining";
     session.link.retire(`${redact(session.link.url)} is draining`);
   }
 
@@ -222,7 +219,6 @@ export class Registry implements WorkerListener {
     // A draining node may still need the functions for the requests that it has accepted.
     for (const old of this.#sessions.values()) {
       if (old !== session && old.link.state === "retired" && old.state === "serving") void this.#leave(old);
-      if (old !== session && old.state === "replaced") after(overlap, () => void this.#leave(old));
     }
   }
 

@@ -19,7 +19,6 @@ from ._values import DecodeError, encode
 
 _HELLO_BYTES = 512 << 10  # of the registrations in one HELLO, which the node limits to 1 MiB
 _LINGER = 0.1  # seconds for which an older node may still send calls after it has confirmed a GOODBYE
-_OVERLAP = 0.5  # seconds for which a worker that has moved is registered with both nodes
 
 
 class Session:
@@ -107,19 +106,6 @@ class Session:
             await self._calls_changed.wait()
         self.connection.close(timeout=None)
         await asyncio.shield(self.connection.closed)
-
-    def leave_soon(self) -> None:
-        """Leaves once the cluster has had time to learn of the session that replaces this one.
-
-        Until then both nodes fill max_concurrent, and a call to all nodes runs here twice.
-        """
-
-        async def leave() -> None:
-            await asyncio.sleep(_OVERLAP)
-            await self.leave()
-
-        if not self.connection.closed.done():
-            self.connection.spawn(leave())
 
     async def _ask(self, notice: dict[str, Any]) -> dict[str, Any] | None:
         """Sends a server message and returns its error, if any, which includes the loss of the connection."""

@@ -155,8 +155,7 @@ class Worker:
                     connecting.result()
                     await self._register(successor)
                     log.info("mpreg: the node at %s is stopping; registered with another", session.connection.url)
-                    session.leave_soon()
-                    session = successor
+                    session = successor  # the old one serves until its node closes it, as in a drain
 
     async def _open_session(self) -> Session:
         session = self._new_session()
