@@ -47,7 +47,7 @@ func (s *Server) lameDuck(failed <-chan error) error {
 	s.node.Log.Info("node entering lame-duck period", "for", period)
 	end, move := time.After(period), time.After(period-moveTime)
 	if s.node.LameDuckEnd() != nil {
-		end = nil
+		end = nil // a test decides when the period ends
 	}
 	for {
 		select {
