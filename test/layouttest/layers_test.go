@@ -1,0 +1,100 @@
+package layouttest_test
+
+// This file is the only statement of which package of the library may import which. Its names are short, as from
+// shortName. The root package may import all of them.
+
+// layers make up a node or a client. A layer may import the layers below it in this list, and any mechanism.
+var layers = []string{
+	"symptom",
+	"supervisor",
+	"httpapi",
+	"session",
+	"session/steering",
+	"engine",
+	"cluster",
+	"departure",
+	"worker",
+	"resultstore",
+	"registry",
+	"admission",
+	"nodestate",
+	"observe",
+	"clientconn",
+	"config",
+	"hook",
+	"apperr",
+}
+
+// An importRule names a package and the packages that it uses.
+type importRule struct {
+	name string
+	uses []string
+}
+
+// engineParts are directly below the layer "engine". A part may import engine/job, the parts that it uses directly or
+// indirectly, the layers below the engine, and any mechanism.
+var engineParts = []importRule{
+	{"engine/graph", []string{"engine/dispatch", "engine/dataflow"}},
+	{"engine/dispatch", []string{"engine/balancer", "engine/invoke"}},
+	{"engine/dataflow", []string{"engine/transfer"}},
+	{"engine/balancer", nil},
+	{"engine/invoke", []string{"engine/report", "engine/transfer"}},
+	{"engine/report", nil},
+	{"engine/transfer", nil},
+	{"engine/job", nil},
+}
+
+// mechanisms know nothing about a node, so each can be understood and tested alone. A mechanism may import only the
+// packages in its rule, which must be below it in this list.
+var mechanisms = []importRule{
+	{"rpc", []string{"bulk", "codec", "flow", "link", "poison", "rpcerr", "wire", "wire/cborext", "wire/chunk"}},
+	{"link", []string{"bulk", "jsontext", "poison", "redact", "sockerr", "wire"}},
+	{"flow", nil},
+	{"gossip", []string{"wire"}},
+	{"route", []string{"cborhead", "codec", "route/outlier", "rpcerr/verdict", "wire", "wire/cborext"}},
+	{"route/outlier", nil},
+	{"put", []string{"codec", "hook/protohook", "marshaler", "outgoing", "plan", "traits", "wire", "wire/cborext"}},
+	{"graphtype", []string{"codec", "hook/mirrorhook", "hook/protohook", "marshaler", "mirror", "plan", "wire"}},
+	{"plan", []string{"bulk", "codec", "rpcerr", "wire", "wire/cborext"}},
+	{"gofunc", []string{
+		"bulk", "cborhead", "codec", "hook/mirrorhook", "hook/protohook", "jsontext", "jsontext/packed", "marshaler",
+		"mirror", "nearest", "outgoing", "poison", "rpcerr", "traits", "typemap", "wire", "wire/cborext", "wire/chunk",
+	}},
+	{"mirror", []string{"codec", "hook/mirrorhook", "hook/protohook", "marshaler", "traits", "wire/cborext"}},
+	{"outgoing", []string{
+		"cborhead", "codec", "hook/mirrorhook", "jsontext/packed", "marshaler", "traits", "wire", "wire/cborext",
+	}},
+	{"tracing", []string{"boundary", "redact", "wire"}},
+	{"boundary", []string{"redact"}},
+	{"registry/contract", []string{"codec", "hook/protohook", "marshaler", "traits"}},
+	{"supervisor/process", nil},
+	{"config/tlsfile", []string{"health", "textfile"}},
+	{"config/dotenv", []string{"textfile"}},
+	{"wire/chunk", []string{"bulk", "codec", "wire"}},
+	{"wire", []string{"bulk", "cborhead", "codec", "jsontext", "jsontext/packed", "poison", "rpcerr", "wire/cborext"}},
+	{"rpcerr/verdict", []string{"rpcerr"}},
+	{"rpcerr", nil},
+	{"traits", []string{"codec", "hook/protohook", "marshaler", "typemap"}},
+	{"codec", []string{
+		"bulk", "cborhead", "hook/mirrorhook", "hook/protohook", "jsontext", "jsontext/packed", "marshaler", "nearest",
+		"typemap", "wire/cborext",
+	}},
+	{"wire/cborext", []string{"bulk", "cborhead"}},
+	{"hook/mirrorhook", nil},
+	{"hook/protohook", []string{"marshaler"}},
+	{"health", nil},
+	{"memlimit", nil},
+	{"sockerr", nil},
+	{"buildinfo", nil},
+	{"logging", nil},
+	{"textfile", nil},
+	{"marshaler", []string{"typemap"}},
+	{"typemap", nil},
+	{"jsontext", nil},
+	{"jsontext/packed", nil},
+	{"cborhead", nil},
+	{"bulk", []string{"poison"}},
+	{"nearest", nil},
+	{"redact", nil},
+	{"poison", nil},
+}
