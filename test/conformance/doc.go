@@ -2,5 +2,5 @@
 // It contains only tests.
 //
 // A scenario checks one guarantee. A path combines a caller, an executor and a profile, and a cell
-// is one scenario on one path. README.md has the matrix and explains how to extend it.
+// is one scenario on one path. README.md explains how to print and extend the matrix.
 package conformance

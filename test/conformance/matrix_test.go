@@ -14,25 +14,47 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-var update = flag.Bool("update", false, "rewrite the matrix in README.md")
+var (
+	printMatrix = flag.Bool("conformance.matrix", false, "print the matrix, in Markdown")
+	update      = flag.Bool("update", false, "rewrite "+coverageFile)
+)
 
-const matrixMarker = "<!-- The rest of this file is generated. -->\n"
+const coverageFile = "testdata/coverage.txt"
 
-// TestMatrix checks that README.md shows the current scenarios and exclusions.
+// TestMatrix checks that each scenario has a guarantee and a path. It prints the matrix on request.
 func TestMatrix(t *testing.T) {
-	readme, err := os.ReadFile("README.md")
-	testkit.Must(t, err)
-	head, got, _ := strings.Cut(string(readme), matrixMarker)
-	if *update {
-		testkit.Must(t, os.WriteFile("README.md", []byte(head+matrixMarker+matrix()), 0o644))
-	} else if diff := cmp.Diff(matrix(), got); diff != "" {
-		t.Errorf("README.md is out of date; run this test with -update (-want +got):\n%s", diff)
+	for _, s := range scenarios {
+		if s.guarantee == "" {
+			t.Errorf("%s states no guarantee", s.name)
+		}
+		if s.cells() == 0 {
+			t.Errorf("%s is excluded from every path", s.name)
+		}
+	}
+	if table := matrix(); *printMatrix {
+		_, err := os.Stdout.WriteString(table)
+		testkit.Must(t, err)
 	}
 }
 
-// TestExclusions checks that no exclusion has outlived the names that it refers to.
+// TestCoverage checks that no cell is lost unnoticed, such as to an exclusion whose pattern matches a new scenario.
+func TestCoverage(t *testing.T) {
+	if *update {
+		testkit.Must(t, os.WriteFile(coverageFile, []byte(coverage()), 0o644))
+	}
+	recorded, err := os.ReadFile(coverageFile)
+	testkit.Must(t, err)
+	if diff := cmp.Diff(strings.Split(string(recorded), "\n"), strings.Split(coverage(), "\n")); diff != "" {
+		t.Errorf("the cells differ from %s; if that is intended, run this test with -update (-recorded +current):\n%s", coverageFile, diff)
+	}
+}
+
+// TestExclusions checks that each exclusion has a reason, and has not outlived the names that it refers to.
 func TestExclusions(t *testing.T) {
 	for _, e := range exclusions {
+		if e.reason == "" {
+			t.Errorf("the exclusion of %q on %q has no reason", e.scenarios, e.on)
+		}
 		for _, pattern := range e.scenarios {
 			if !slices.ContainsFunc(scenarios, func(s scenario) bool { return s.matches(pattern) }) {
 				t.Errorf("no scenario matches %q", pattern)
@@ -82,6 +104,11 @@ func (s scenario) matches(pattern string) bool {
 	return ok
 }
 
+// cells returns the number of paths on which s runs.
+func (s scenario) cells() int {
+	return len(slices.DeleteFunc(paths(), func(p path) bool { return !p.runs(s) }))
+}
+
 // exclusionOf returns the index of the exclusion of s on a caller, executor or profile, or -1.
 func exclusionOf(s scenario, column string) int {
 	return slices.IndexFunc(exclusions, func(e exclusion) bool {
@@ -95,6 +122,32 @@ func columns() []string {
 		names = append(names, c.name)
 	}
 	return slices.Concat(names, executors, profiles)
+}
+
+// coverage returns the text of coverageFile, which determines every cell.
+func coverage() string {
+	var text strings.Builder
+	text.WriteString("# Written by TestCoverage with -update.\n\n# Each caller, and the executors and profiles of its paths.\n")
+	for _, c := range callers {
+		text.WriteString(c.name)
+		for _, p := range paths() {
+			if p.caller.name == c.name {
+				text.WriteString(" " + p.executor + "," + p.profile)
+			}
+		}
+		text.WriteString("\n")
+	}
+	text.WriteString("\n# Each scenario, the number of its paths, and what it is excluded from.\n")
+	for _, s := range scenarios {
+		fmt.Fprintf(&text, "%s %d", s.name, s.cells())
+		for _, column := range columns() {
+			if exclusionOf(s, column) >= 0 {
+				text.WriteString(" -" + column)
+			}
+		}
+		text.WriteString("\n")
+	}
+	return text.String()
 }
 
 func matrix() string {
@@ -112,15 +165,11 @@ func matrix() string {
 			}
 		}
 		table.WriteString("\n")
-		for _, p := range paths() {
-			if p.runs(s) {
-				cells++
-			}
-		}
+		cells += s.cells()
 	}
 	table.WriteString("\n")
 	for i, e := range exclusions {
 		fmt.Fprintf(&table, "%d. %s\n", i+1, e.reason)
 	}
-	return fmt.Sprintf("\nThe suite has %d scenarios, %d paths and %d applicable cells.\n\n%s", len(scenarios), len(paths()), cells, &table)
+	return fmt.Sprintf("The suite has %d scenarios, %d paths and %d applicable cells.\n\n%s", len(scenarios), len(paths()), cells, &table)
 }
