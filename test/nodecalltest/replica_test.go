@@ -118,8 +118,11 @@ func TestUnreachableReplicaDelaysCallsOnlyOnce(t *testing.T) {
 			}
 			testkit.Pass(100 * time.Millisecond)
 		}
-		if failed > 2 { // those that wait for the replica to dial
-			t.Errorf("%d of 100 calls failed", failed)
+		// Two calls wait for the replica to dial. Three nodes cannot reach it, and each may be due to redial it twice during
+		// the calls, at random times. The call that starts such a dial waits for it.
+		const most = 2 + 3*2
+		if failed > most {
+			t.Errorf("%d of 100 calls failed, want at most %d", failed, most)
 		}
 	})
 }
