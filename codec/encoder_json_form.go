@@ -9,64 +9,69 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// A few Go types travel only in JSON. In a verbatim value, which cannot switch to JSON, such a part is written as if its type
-// had a MarshalJSON method.
+// A few Go types can be decoded only from what the JSON codec writes for them. A sender normally switches the whole value to
+// JSON then, but a [cborext.Verbatim] value cannot switch. So the encoder writes only the affected part in its "JSON form":
+// it encodes the part as JSON, and converts that text to CBOR. This file has the three cases.
 
-// replaceUnreadable replaces dst[start:], the fields of the struct v, with its JSON form if its UnmarshalJSON method accepts only
-// that. The method may need the quotes of the option "string", for example.
-func (e encoder) replaceUnreadable(dst []byte, start int, s *source, v reflect.Value, depthLeft int) []byte {
+// replaceUndecodableStruct handles a struct v that is decoded by its UnmarshalJSON method. dst[start:] is the usual CBOR of v.
+// If the method rejects that but accepts the JSON form, the JSON form replaces it. For example, the method may require the
+// quotes that the tag option "string" adds to a number.
+func (e encoder) replaceUndecodableStruct(dst []byte, start int, s *source, v reflect.Value, depthLeft int) []byte {
 	if !s.methods.DecodeCBOR.IsJSON() || e.tryDecode(dst[start:], s.typ) != nil {
 		return dst
 	}
-	item, _, err := e.jsonForm(v, depthLeft)
-	if err != nil || e.tryDecode(item, s.typ) == nil {
+	data, _, err := e.jsonForm(v, depthLeft)
+	if err != nil || e.tryDecode(data, s.typ) == nil {
 		return dst
 	}
-	return bulk.Append(dst[:start], item)
+	return bulk.Append(dst[:start], data)
 }
 
-// replaceInherited appends the JSON form of v, whose MarshalCBOR method belongs to an embedded type and has failed with cause.
-// It returns cause if the UnmarshalCBOR method of that type would accept the JSON form, and so drop fields too.
-func (e encoder) replaceInherited(dst []byte, v reflect.Value, depthLeft int, cause error) ([]byte, error) {
-	item, text, err := e.jsonForm(v, depthLeft)
-	if err != nil || !hasJSONForm(e.tryDecode(item, v.Type()), Raw(JSON{}, text)) {
-		return dst, cause
+// appendJSONFormOrFail handles a struct v that inherits MarshalCBOR from an embedded field, and would lose its other fields.
+// It appends the JSON form of v if that decodes to the same value. Otherwise it returns marshalErr, because an inherited
+// UnmarshalCBOR method can accept the JSON form and still drop those fields.
+func (e encoder) appendJSONFormOrFail(dst []byte, v reflect.Value, depthLeft int, marshalErr error) ([]byte, error) {
+	data, text, err := e.jsonForm(v, depthLeft)
+	roundTrips := err == nil && hasJSONForm(e.tryDecode(data, v.Type()), Raw(JSON{}, text))
+	if !roundTrips {
+		return dst, marshalErr
 	}
-	return bulk.Append(dst, item), nil
+	return bulk.Append(dst, data), nil
 }
 
-// jsonForm returns v in JSON as text, and that text in CBOR as item.
-func (e encoder) jsonForm(v reflect.Value, depthLeft int) (item, text []byte, err error) {
+// jsonForm returns the JSON form of v, and the JSON text from which it was converted.
+func (e encoder) jsonForm(v reflect.Value, depthLeft int) (data, text []byte, err error) {
 	text, err = encoder{verbatim: true}.value(nil, sourceOf(v.Type(), false), v, depthLeft, false)
 	if err != nil {
 		return nil, nil, err
 	}
-	item, err = e.verbatimJSON(nil, text)
-	return item, text, err
+	data, err = e.verbatimJSON(nil, text)
+	return data, text, err
 }
 
-// tryDecode decodes item into a new variable of type t. It returns a pointer to that, or nil if decoding fails.
-func (e encoder) tryDecode(item []byte, t reflect.Type) any {
-	defer func() { _ = recover() }() // a method may not expect a zero receiver
+// tryDecode decodes data into a new variable of type t. It returns a pointer to that, or nil if decoding fails.
+func (e encoder) tryDecode(data []byte, t reflect.Type) any {
+	defer func() { _ = recover() }() // an unmarshal method may panic on a zero receiver
 	decoded := reflect.New(t).Interface()
-	if e.codec().Decode(item, decoded) != nil {
+	if e.codec().Decode(data, decoded) != nil {
 		return nil
 	}
 	return decoded
 }
 
-// needsJSONKeys reports whether the JSON method of a map's integer keys has written a decimal such as 2.00. A receiver without
-// the type would get a float as a key, which JSON does not allow.
+// needsJSONKeys handles a map whose keys are integers with a MarshalJSON method. It reports whether that method has written a
+// decimal such as 2.00. A receiver without the Go type would then get a float as a key, which JSON does not allow.
 func needsJSONKeys(s *source, entries []mapEntry) bool {
 	kind := kindForm(s.key.typ)
 	isDecimal := func(entry mapEntry) bool { return strings.HasPrefix(entry.key, cborext.JSONNumberHead) }
-	return s.key.form == formJSON && (kind == formInt || kind == formUint) && slices.ContainsFunc(entries, isDecimal)
+	isInteger := kind == formInt || kind == formUint
+	return isInteger && s.key.form == formJSON && slices.ContainsFunc(entries, isDecimal)
 }
 
-// withJSONKeys returns a copy of the source of a map, with the keys that the map has in JSON.
+// withJSONKeys returns a copy of s, which describes a map type, that writes the keys as the strings that they are in JSON.
 func withJSONKeys(s *source) *source {
-	changed := *s
-	changed.key = sourceOf(s.typ, false).key
-	changed.textKeys = true
-	return &changed
+	clone := *s
+	clone.key = sourceOf(s.typ, false).key
+	clone.textKeys = true
+	return &clone
 }
