@@ -57,7 +57,7 @@ type hardLimit struct {
 	unread    atomic.Int64 // the bytes of large results that clients have yet to read
 	uncharged atomic.Int64 // the bytes of items and downloads that do not count toward MaxInFlightBytes
 
-	copyEnded chan struct{} // holds at most one signal; see awaitCopy
+	copyEnded chan struct{} // holds at most one signal; see waitToBeginCopy
 }
 
 // SetHardLimit makes the controller keep the process below a hard memory limit. Call it before the node serves.
@@ -121,7 +121,7 @@ func (c *Controller) fitsReading(cl claim, r memlimit.Reading) bool {
 	margin := min((c.load(ExplicitSettings{})+requests+cl.held)/marginDivisor, r.Available/maxMarginDivisor)
 	margin -= margin * int64(cl.priority) / 100
 	// A copy usually allocates its buffer at once, so the reading covers it, unless it waits for a collection. New work
-	// leaves room for all copies nonetheless, and another copy waits for them; see tryCopy.
+	// leaves room for all copies nonetheless, and another copy waits for them; see tryBeginCopy.
 	if cl.priority == 0 || r.Collection != nil {
 		cl.pending += c.hard.copying.Load()
 	}
