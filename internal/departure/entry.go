@@ -31,9 +31,9 @@ type shard struct{ function, loc string }
 // back.
 type entry struct {
 	Departure
-	key        key    // set by table.add
-	secondhand bool   // the entry was learned from a node other than the one that it concerns
-	sinceMS    uint64 // the time of another node's restart by that node's clock; see Record.learnRestart
+	key     key    // set by table.add
+	relayed bool   // the entry came from a relay, not from the node that it concerns
+	sinceMS uint64 // the time of another node's restart by that node's clock; see Record.learnRestart
 
 	resources []string                       // the locs of the provider's node, which apply to every offer
 	offers    map[string]map[string][]string // the locs of each offer, by function and then by setKey

@@ -9,50 +9,49 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// This file reads the departures that other nodes list in their catalogs. Every node lists the departures of its own
-// workers. The oldest nodes, called relays, also list copies of other departures, for nodes that start later.
+// This file records the departures that other nodes list in their catalogs. Every node lists the departures of its own
+// workers. The oldest nodes, called relays, also repeat the departures of other nodes, for nodes that start later.
+//
+// A node is "followed" if this node has its catalog already, and so receives each change of it as it happens.
 
-// departureOf converts a departure from its wire form. followed means that this node already receives each catalog
-// change of the node where the departure happened. The departure has then just happened, so the other node's clock is
-// ignored. Otherwise the listed time is used, unless it is in the future.
-func departureOf(item *wire.Departure, followed bool) Departure {
+// departureOf converts a departure from its wire form. If it has just happened, it gets the current time, because the other
+// node's clock may be wrong. Otherwise it gets the listed time, unless that is in the future.
+func departureOf(item *wire.Departure, justHappened bool) Departure {
 	d := Departure{node: strings.Clone(item.Name), cause: item.Cause, since: time.Now()}
-	if !followed {
+	if !justHappened {
 		age := time.Since(time.UnixMilli(int64(min(item.SinceMS, math.MaxInt64))))
 		d.since = d.since.Add(-max(age, 0))
 	}
 	return d
 }
 
-// learnDeparture records a departure that another node lists in its catalog, unless this node has a better source. from
-// is the ID of the listing node, and followed is as for departureOf. r.mu must be held.
-//
-// A departure is secondhand if it concerns a node other than the listing node, which is then a relay.
-func (r *Record) learnDeparture(from string, item *wire.Departure, followed bool) {
-	// An item without offers retires or removes an earlier item. This node observes the causes of such edits itself.
+// learnDeparture records an item of the catalog of the node with the ID senderID, unless this node has a better source for
+// that departure. followed reports whether the sender is followed. r.mu must be held.
+func (r *Record) learnDeparture(senderID string, item *wire.Departure, followed bool) {
+	// An item without offers only edits an earlier item. This node observes the events behind such edits itself.
 	isEdit := len(item.Offers) == 0
 	isRestart := item.Cause == wire.WorkerRestarting || item.Serial == restartSerial // see learnRestart
 	if isEdit || isRestart {
 		return
 	}
 	k := key{strings.Clone(item.Node), item.Serial}
-	secondhand := item.Node != from
+	relayed := item.Node != senderID
 	if known := r.current.entries[k]; known != nil {
-		// Only the original replaces a known entry, and only a secondhand one. A relay's copy can overtake the
-		// original, and the origin's earlier catalog changes may then have retired the copy's shards by mistake.
-		replacesCopy := known.secondhand && !secondhand
-		if !replacesCopy {
+		// A known entry stays, unless it came from a relay and item is the original. A relay's item can arrive first,
+		// and older catalog changes of the original node may then have retired its shards by mistake.
+		replacesRelayed := known.relayed && !relayed
+		if !replacesRelayed {
 			return
 		}
 	}
-	d := departureOf(item, followed && !secondhand)
-	// If the departed node still counts as live here, gossip will report whether it has really gone.
-	willObserve := r.members.Follows(item.Node, item.Serial)
-	if willObserve || time.Since(d.since) >= reportTTL {
+	d := departureOf(item, followed && !relayed)
+	stillLive := r.members.Follows(item.Node, item.Serial) // gossip will report whether that node has really gone
+	expired := time.Since(d.since) >= reportTTL
+	if stillLive || expired {
 		return
 	}
 	e := newEntry(d, item.Offers, item.Resources)
-	e.secondhand = secondhand
+	e.relayed = relayed
 	for _, o := range item.Retired {
 		e.retire(newRetirement(o.Name, o.Locs, nil))
 	}
@@ -60,15 +59,15 @@ func (r *Record) learnDeparture(from string, item *wire.Departure, followed bool
 	r.history.add(d, item.Offers, item.Resources)
 }
 
-// learnRestart starts, updates or ends the restart of a node's workers, according to a change of that node's catalog.
-// The restart ends if an edit removes it, or a whole list omits it. r.mu must be held.
+// learnRestart records whether a node's workers are restarting, according to a change of that node's catalog. The restart
+// ends if the change removes its item, or replaces the whole list with one that lacks it. r.mu must be held.
 func (r *Record) learnRestart(nodeID string, c Change, followed bool) {
 	k := key{nodeID, restartSerial}
 	i := slices.IndexFunc(c.departures, func(item wire.Departure) bool { return key{item.Node, item.Serial} == k })
-	mentioned := i >= 0
-	restarting := mentioned && c.departures[i].Cause == wire.WorkerRestarting
+	listed := i >= 0
+	restarting := listed && c.departures[i].Cause == wire.WorkerRestarting
 	if !restarting {
-		if mentioned || c.setsDepartures {
+		if listed || c.setsDepartures {
 			r.current.remove(k)
 		}
 		return
@@ -77,7 +76,7 @@ func (r *Record) learnRestart(nodeID string, c Change, followed bool) {
 	e := newEntry(departureOf(item, followed), item.Offers, item.Resources)
 	e.sinceMS = item.SinceMS
 	if known := r.current.entries[k]; known != nil && known.sinceMS >= e.sinceMS {
-		// The restart is listed again, but no further worker has exited, so it keeps its time.
+		// No further worker has exited, so listing the restart again must not make it look newer.
 		e.since = known.since
 	}
 	r.current.add(k, e)
