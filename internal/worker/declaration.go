@@ -119,7 +119,7 @@ func (s *signatures) longest() map[*group]bool {
 // leave free. Offers take priority so that a signature never prevents a registration. fitSignatures returns the names
 // of the affected functions. The caller holds p.mu.
 func (p *Pool) fitSignatures(tx *registry.Tx) (hidden []string) {
-	fit := func() bool { return p.signatures.bytes <= max(p.capacity()-p.offerBytes, 0) }
+	fit := func() bool { return p.signatures.bytes <= max(p.offerBytesLimit()-p.offerBytes, 0) }
 	for !fit() {
 		for g := range p.signatures.longest() {
 			g.hidesSignature = true

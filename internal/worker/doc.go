@@ -15,10 +15,10 @@
 //
 // # Reading order
 //
-// Start with worker.go and pool.go, which track workers and their offers. Then follow a call: group.go has the retry
-// loop, queue.go reserves a slot at the worker that ranking.go prefers, and call.go sends the call. Streams are in
-// stream.go and input.go, crashes in blame.go and isolation.go, and supervised restarts in succession.go and
-// handover.go.
+// Start with worker.go and pool.go, which track workers and their offers. pool_register.go adds offers, and
+// pool_remove.go removes them. Then follow a call: group.go has the retry loop, queue.go reserves a slot at the worker
+// that ranking.go prefers, and call.go sends the call. Streams are in stream.go and input.go, crashes in blame.go and
+// isolation.go, and supervised restarts in succession.go and handover.go.
 //
 // # Concurrency
 //
