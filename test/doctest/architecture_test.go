@@ -32,7 +32,7 @@ func TestPackageList(t *testing.T) {
 // TestGuideToTests checks that test/README.md describes each suite, and names the tests for each internal package.
 func TestGuideToTests(t *testing.T) {
 	guide := read(t, "test/README.md")
-	for dir, section := range map[string]string{"test": "The suites", "internal": "What to run for a package"} {
+	for dir, section := range map[string]string{"test": "The suites", "internal": "Suites for planted faults"} {
 		entries, err := os.ReadDir(filepath.Join(root, dir))
 		testkit.Must(t, err)
 		var want, listed []string
