@@ -4,6 +4,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,12 +40,7 @@ func run(ctx context.Context, args []string) error {
 	case len(args) == 1 && args[0] == "reports":
 		return serve(ctx, "reports", registerReports)
 	case len(args) == 1 && args[0] == "tour":
-		client, err := mpreg.ClientFromEnv(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)) // providers may still be starting
-		if err != nil {
-			return err
-		}
-		defer client.Close()
-		return tour(mpreg.NewContext(ctx, client), os.Stdout)
+		return runTour(ctx)
 	}
 	return errors.New(`expected "all", "store REGION", "reports" or "tour" (see examples/service/README.md)`)
 }
@@ -74,4 +70,26 @@ func serve(ctx context.Context, name string, register func(*mpreg.Server) error)
 	server.Handle("GET /metrics", promhttp.Handler()) // requires the token
 	page.Add(server)
 	return server.Serve(ctx)
+}
+
+// runTour joins the cluster for as long as the tour takes, and calls through its own node.
+func runTour(ctx context.Context) error {
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		return err
+	}
+	cfg.Name, cfg.Port = "tour", 0 // any free port
+	server, err := mpreg.NewServer(cfg)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(ctx) }()
+	if err = server.Ready(ctx); err == nil {
+		client := server.Client().With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)) // providers may still be starting
+		err = tour(mpreg.NewContext(ctx, client), os.Stdout)
+	}
+	stop()
+	return cmp.Or(<-served, err)
 }

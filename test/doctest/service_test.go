@@ -11,11 +11,11 @@ import (
 // TestService follows the README of examples/service.
 func TestService(t *testing.T) {
 	d := onFreePorts(t, read(t, "examples/service/README.md"), "wss")
-	shop := besideClone(t) + "/shop/"
-	testkit.Must(t, os.Mkdir(shop, 0o700))
-	testkit.Must(t, os.Symlink(build(t, "./cmd/mpreg"), shop+"mpreg"))
-	testkit.Must(t, os.Symlink(build(t, "./examples/service"), shop+"service"))
-	t.Chdir(shop)
+	dir := besideClone(t) + "/example-service/"
+	testkit.Must(t, os.Mkdir(dir, 0o700))
+	testkit.Must(t, os.Symlink(build(t, "./cmd/mpreg"), dir+"mpreg"))
+	testkit.Must(t, os.Symlink(build(t, "./examples/service"), dir+"service"))
+	t.Chdir(dir)
 	steps := d.section(t, "Run").blocks("sh")
 	if len(steps) != 2 {
 		t.Fatalf("want one block of settings and one of nodes, got %q", steps)
