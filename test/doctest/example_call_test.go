@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os/exec"
-	"slices"
 
 	"github.com/mpreg/mpreg"
 )
@@ -43,33 +42,6 @@ func check(err error) {
 	if err != nil {
 		panic(err)
 	}
-}
-
-func searchRegions(client *mpreg.Client, query string) ([]string, error) {
-	const Search mpreg.Def[func(context.Context, string) ([]string, error)] = "search"
-	const Rank mpreg.Def[func(context.Context, ...[]string) ([]string, error)] = "rank"
-
-	r := mpreg.NewRequest()
-	eu := Search.Add(r, query).At("region=eu")
-	us := Search.Add(r, query).At("region=us")
-	top := Rank.Add(r, eu, us)
-	resp, err := client.Do(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return mpreg.Get[[]string](resp, top)
-}
-
-func Example_readmeGraph() {
-	server, client, stop := serve(mpreg.Config{})
-	defer stop()
-	for _, region := range []string{"eu", "us"} {
-		check(server.Register("search", func(query string) []string { return []string{region + "/" + query} }, "region="+region))
-	}
-	check(server.Register("rank", func(a, b []string) []string { return slices.Concat(a, b) }))
-
-	fmt.Println(searchRegions(client, "ink"))
-	// Output: [eu/ink us/ink] <nil>
 }
 
 func Example_startJoin() {

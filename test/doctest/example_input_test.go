@@ -11,7 +11,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back the sections on input streams in docs/guides/streaming.md and call-graphs.md.
+// These examples back the section on input streams in docs/guides/streaming.md.
 
 func Example_guideInputStreams() {
 	server, client, stop := serve(mpreg.Config{})
@@ -43,29 +43,4 @@ func Example_guideInputStreams() {
 	// 9 <nil>
 	// READY <nil>
 	// GO <nil>
-}
-
-func Example_guideMergingResults() {
-	server, client, stop := serve(mpreg.Config{})
-	defer stop()
-
-	merge := func(counts iter.Seq2[int, error]) (total int, err error) {
-		for count, err := range counts {
-			if err != nil {
-				return 0, err
-			}
-			total += count
-		}
-		return total, nil
-	}
-	server.MustRegister("merge", merge)
-	server.MustRegister("count", func(word string) int { return len(word) })
-
-	r := mpreg.NewRequest()
-	words := r.Add("echo", []string{"one", "three"})
-	total := r.Add("merge", r.Add("count", words.Each()))
-	resp, err := client.Do(ctx, r)
-	check(err)
-	fmt.Println(mpreg.Get[int](resp, total))
-	// Output: 8 <nil>
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/mpreg/mpreg"
 )
 
-// These examples back the typed graphs of docs/guides/call-graphs.md.
+// These examples back the call graphs of docs/guides/recipes.md.
 
 type (
 	ShowID int
@@ -51,33 +51,6 @@ func serveBoxOffice() (*mpreg.Server, *mpreg.Client, func()) {
 		return bookings
 	})
 	return server, client, stop
-}
-
-func bookAndList(client *mpreg.Client, order Order) ([]Show, error) {
-	r := mpreg.NewRequest()
-	booked := Book.Add(r, order)
-	bookings := Mine.Add(r).After(booked)                     // starts when book has finished
-	shows := GetShow.Add(r, bookings.Each().Field("show_id")) // one call per booking
-
-	resp, err := client.Do(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	return mpreg.Get[[]Show](resp, shows)
-}
-
-func Example_guideTypedGraph() {
-	_, client, stop := serveBoxOffice()
-	defer stop()
-	fmt.Println(bookAndList(client, Order{Show: 2}))
-
-	r := mpreg.NewRequest()
-	GetShow.Add(r, Book.Add(r, Order{}))
-	_, err := client.Do(ctx, r)
-	fmt.Println(err)
-	// Output:
-	// [{Hamlet} {Tosca} {Cats}] <nil>
-	// mpreg: invalid_argument: args[0], from command "book": have doctest_test.Booking, want doctest_test.ShowID (function "show", not executed)
 }
 
 func Example_guideFlatten() {

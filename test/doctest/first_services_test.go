@@ -15,7 +15,7 @@ const firstServicesPage = "docs/getting-started/first-services.md"
 // fileHeader matches the start of a file of that tutorial, whose first line is its name.
 var fileHeader = regexp.MustCompile(`^// (\w+\.go)\npackage main\n`)
 
-// TestFirstServices follows the tutorial from an empty directory to its passing test.
+// TestFirstServices follows the tutorial from an empty directory to its call graph.
 func TestFirstServices(t *testing.T) {
 	testkit.SkipIfShort(t, "builds of the manual's programs")
 	page := onFreePorts(t, read(t, firstServicesPage), "ws")
@@ -37,6 +37,23 @@ func TestFirstServices(t *testing.T) {
 	awaitNode(t, os.Getenv("MPREG_URL"))
 	session(t, page.section(t, "Run them"))
 	session(t, page.section(t, "Test a crash"))
+
+	graph := page.section(t, "Call both in one request")
+	extendBuy(t, graph)
+	compile(t, "go build -ldflags=-s -o bin/new; mv bin/new bin/shop") // the services still run the old file
+	session(t, graph)
+}
+
+// extendBuy adds the line that section names to the function buy, which ends main.go.
+func extendBuy(t *testing.T, section document) {
+	t.Helper()
+	line := regexp.MustCompile("Add the line `(.*?)` at the end of the function `buy`").FindStringSubmatch(section.text)
+	if line == nil {
+		t.Fatalf("%s adds no line to buy", section.name)
+	}
+	program, err := os.ReadFile("main.go")
+	testkit.Must(t, err)
+	testkit.Must(t, os.WriteFile("main.go", []byte(strings.TrimSuffix(string(program), "}")+line[1]+"\n}"), 0o600))
 }
 
 // compile runs shell commands that build programs. Unlike run, it has no time limit of its own, because a build with empty caches

@@ -9,11 +9,12 @@ import (
 )
 
 // TestGo checks that each Go block in the documents also occurs in an example that is compiled and run:
-// in this package, the root package, its sibling packages, test/integrations or test/servicetest. Only white space may differ.
+// in this package, graphs, the root package, its sibling packages, test/integrations or test/servicetest. Only white space may differ.
 func TestGo(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{
-		"example_*_test.go", root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go",
+		"example_*_test.go", "graphs/api.go", "graphs/example_test.go",
+		root + "/example_*_test.go", root + "/*/example*_test.go", "../integrations/example_test.go",
 		"../integrations/oteltest/example_test.go",
 		"../servicetest/example_test.go", "../servicetest/billing.go", "../servicetest/library.go", "../servicetest/parcels_local.go",
 	} {
