@@ -50,7 +50,7 @@ linters:
 
   settings:
     depguard:
-      # The layers of the library are in docs/ARCHITECTURE.md, and test/layouttest checks them. A pattern
+      # The layers of the library are in test/layouttest/layers_test.go, which checks them. A pattern
       # ending in $ is one package, otherwise a prefix. Each list is checked by itself; a file can be in several.
       rules:
         core:

@@ -163,7 +163,7 @@
 //     (1 + d/10)/N). Isolated nodes, and nodes in clusters of up to 16, dial their seeds
 //     as soon as backoff allows. About every 15 s one node redials a seed that led to a
 //     known node, because a load balancer may lead to another partition next time.
-//   - Of more than 16 seeds, a joining node first dials 8, unless a call needs them all;
+//   - Of more than 64 seeds, a joining node first dials 8, unless a call needs them all;
 //     see deferred.go.
 //   - Addresses of departed and forgotten nodes are retained, and the cluster dials one
 //     about every 15 s. This heals partitions of any duration. For two minutes after a
