@@ -71,7 +71,7 @@ func tourShop(t *testing.T, caller, provider string) string {
 	for _, region := range []string{"eu", "us"} {
 		nodes = append(nodes, start(t, "MPREG_PORT=0\nMPREG_PEERS="+url, provider, "store", region))
 	}
-	printed := start(t, "MPREG_URL="+url, caller, "tour").rest()
+	printed := start(t, "MPREG_URL="+url+"\nMPREG_PEERS="+url, caller, "tour").rest() // older tours run no node
 	for _, n := range nodes {
 		n.drain()
 	}
