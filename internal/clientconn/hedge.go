@@ -2,6 +2,7 @@ package clientconn
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
@@ -14,8 +15,9 @@ import (
 // result counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
 // fail if that node is the only provider of its function.
 //
-// The hedges end when the link recovers, because they would only take bandwidth and capacity from the first attempts. A
-// hedge's error does not end the first attempt: the function may have failed because it needs the paused node.
+// The hedges end soon after the link recovers, because they would only take bandwidth and capacity from the first attempts.
+// Until then no error ends the other attempt, not even a function's own. The function may have failed because of the
+// pause, or because the other attempt holds a lock.
 
 const (
 	// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
@@ -24,6 +26,9 @@ const (
 
 	// recoveryPoll is how often a link with hedges is checked for its recovery.
 	recoveryPoll = 50 * time.Millisecond
+
+	// recoveryGrace is how long hedges outlast a recovery, so that they can replace the first attempts that fail on resuming.
+	recoveryGrace = 500 * time.Millisecond
 )
 
 // attempt makes one attempt to execute a request on cl. It only tags a request that may be hedged, so that a link that works
@@ -78,7 +83,8 @@ func (s *silence) outlasts(d time.Duration) bool {
 	}
 }
 
-// hedge hedges the tagged requests, and cancels the hedges if the link recovers. If it ends instead, they continue.
+// hedge hedges the tagged requests, and cancels the hedges that are not needed if the link recovers. If it ends instead, all
+// continue.
 func (s *silence) hedge() {
 	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
 	var hedges []*hedge
@@ -90,11 +96,19 @@ func (s *silence) hedge() {
 		hedges = append(hedges, rt.hedge)
 		go rt.hedge.run(ctx, s, id) // outcome waits for it, or else the loop below
 	})
-	for silent := len(hedges) > 0; silent; {
-		silent = s.outlasts(recoveryPoll)
+	if len(hedges) == 0 {
+		return
 	}
-	if !isClosed(s.link.ended) {
-		for _, h := range hedges {
+	for s.outlasts(recoveryPoll) {
+		continue
+	}
+	select {
+	case <-s.link.ended:
+		return
+	case <-time.After(recoveryGrace):
+	}
+	for _, h := range hedges {
+		if !h.sent.Load() || !h.firstFailed.Load() {
 			h.cancel()
 			<-h.done
 		}
@@ -106,6 +120,8 @@ type hedge struct {
 	request wire.Request // a copy, because sending sets the timeout
 	cancel  context.CancelFunc
 	done    chan struct{}
+
+	sent, firstFailed atomic.Bool
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none
@@ -129,6 +145,7 @@ func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 	if err != nil || !s.lasts() || !c.silences.isIsolated(s.link.url, &s.link.silence) && !c.retries.Withdraw() {
 		return
 	}
+	h.sent.Store(true)
 	if h.send(ctx, next); succeeded(h.response) {
 		s.link.Peer.Cancel(first, rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "another node has responded"), true)
 	}
@@ -141,17 +158,19 @@ func (h *hedge) send(ctx context.Context, cl *clientLink) {
 	h.canceled = err != nil && ctx.Err() != nil
 }
 
-// outcome returns the outcome of both attempts, given that of the first. A result or a function's own error is final. Any
-// other failure may be due to the silence, so the hedge may finish, or starts again if it has already been canceled.
+// outcome returns the outcome of both attempts, given that of the first. After a failure, a running hedge may finish. A canceled
+// one starts again, unless the failure is the function's own error.
 func (h *hedge) outcome(ctx context.Context, c *Conn, response *wire.Response, err error) (*wire.Response, error) {
 	defer h.cancel()
-	if succeeded(response) || failureOf(response, err).Executed == rpcerr.ExecutedYes {
+	executed := succeeded(response) || failureOf(response, err).Executed == rpcerr.ExecutedYes
+	if succeeded(response) || executed && !h.sent.Load() {
 		h.cancel()
 		<-h.done
 		return response, err
 	}
+	h.firstFailed.Store(true)
 	<-h.done
-	if h.canceled && ctx.Err() == nil {
+	if h.canceled && !executed && ctx.Err() == nil {
 		if next, err := c.getLink(ctx, true); err == nil {
 			h.send(ctx, next)
 		}

@@ -187,25 +187,29 @@ func TestRequestsThatAreNotHedged(t *testing.T) {
 	}
 }
 
-// TestFailedHedgeLetsTheFirstAttemptFinish calls a function that fails while another run holds its lock.
-func TestFailedHedgeLetsTheFirstAttemptFinish(t *testing.T) {
-	inBubble(t, "hedge fails", func(t *testing.T) {
-		r := newSilentRig(t, []int{0, 1}, nil)
-		var running sync.Mutex
-		r.Node(2).Server().MustRegister("f", func(int) (int, error) {
-			if !running.TryLock() {
-				return 0, errors.New("already running")
-			}
-			defer running.Unlock()
-			testkit.Pass(8 * time.Second)
-			return 2, nil
+// TestFailedAttemptLetsTheOtherFinish calls a function that fails while another run holds its lock.
+func TestFailedAttemptLetsTheOtherFinish(t *testing.T) {
+	for name, beforePause := range map[string]time.Duration{"second fails": time.Second, "first fails": 0} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newSilentRig(t, []int{0, 1}, nil)
+			var running sync.Mutex
+			r.Node(2).Server().MustRegister("f", func(int) (int, error) {
+				if !running.TryLock() {
+					return 0, errors.New("already running")
+				}
+				defer running.Unlock()
+				testkit.Pass(8 * time.Second)
+				return 2, nil
+			})
+			r.WaitConverged()
+			done := r.start(t, 0, mpreg.Idempotent())
+			testkit.Pass(beforePause)
+			r.Node(0).Freeze()
+			testkit.Pass(5500 * time.Millisecond)
+			r.Node(0).Thaw()
+			testkit.Must(t, (<-done).Err)
 		})
-		r.WaitConverged()
-		done := r.start(t, 0, mpreg.Idempotent())
-		testkit.Pass(time.Second)
-		r.pause(5500 * time.Millisecond)
-		testkit.Must(t, (<-done).Err)
-	})
+	}
 	inBubble(t, "both fail", func(t *testing.T) {
 		r := newSilentRig(t, []int{0, 1}, []int{1})
 		r.Node(0).Freeze()

@@ -132,7 +132,7 @@ func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 			if got := r.running.Load(); got != 2 {
 				t.Fatalf("%d attempts run during the silence, want 2", got)
 			}
-			testkit.Pass(300 * time.Millisecond)
+			testkit.Pass(800 * time.Millisecond)
 			if got := r.running.Load(); got != test.want {
 				t.Errorf("%d attempts run afterwards, want %d", got, test.want)
 			}
@@ -141,18 +141,62 @@ func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 	}
 }
 
-func TestHedgeDoesNotHoldBackTheFunctionsError(t *testing.T) {
-	inBubble(t, "without a pong", func(t *testing.T) {
-		r := newRecoveryRig(t, func(ctx context.Context) error {
-			_ = workFor(ctx, 6*time.Second)
-			return errors.New("sold out")
+// TestFunctionsErrorAfterASilence has a function that fails in its first run. The connection recovers after 6.5 s, and
+// the hedge starts before 5.5 s.
+func TestFunctionsErrorAfterASilence(t *testing.T) {
+	for name, test := range map[string]struct {
+		work, within time.Duration
+		hedgeErr     error
+		served       bool
+	}{
+		"with the recovery":                 {work: 6 * time.Second, within: 11500 * time.Millisecond, served: true},
+		"shortly after it":                  {work: 6900 * time.Millisecond, within: 12400 * time.Millisecond, served: true},
+		"with the recovery, and both fail":  {work: 6 * time.Second, within: 11500 * time.Millisecond, hedgeErr: errors.New("late")},
+		"after the hedge has been canceled": {work: 7200 * time.Millisecond, within: 7300 * time.Millisecond},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			var hasRun atomic.Bool
+			r := newRecoveryRig(t, func(ctx context.Context) error {
+				err := test.hedgeErr
+				if !hasRun.Swap(true) {
+					err = errors.New("sold out")
+				}
+				return errors.Join(workFor(ctx, test.work), err)
+			})
+			done := r.start(t)
+			testkit.Pass(100 * time.Millisecond)
+			r.hold(backoff, backoff)
+			testkit.Pass(test.within - 100*time.Millisecond)
+			if len(done) == 0 || r.runs.Load() != 2 || r.running.Load() != 0 {
+				t.Fatalf("%d calls have ended, with %d runs of which %d continue", len(done), r.runs.Load(), r.running.Load())
+			}
+			if err := (<-done).Err; test.served {
+				testkit.Must(t, err)
+			} else if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Executed != mpreg.ExecutedYes || e.Message != "sold out" {
+				t.Errorf("got %v, want the error of the first run", err)
+			}
 		})
+	}
+}
+
+// TestFunctionsErrorDoesNotWaitForTheNextConnection has a hedge that cannot be sent.
+func TestFunctionsErrorDoesNotWaitForTheNextConnection(t *testing.T) {
+	inBubble(t, "dials hang", func(t *testing.T) {
+		r := newRecoveryRig(t, func(context.Context) error { return errors.New("sold out") })
+		var hasDialed atomic.Bool
+		r.client = r.cluster.Client(mpreg.Idempotent(), mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if hasDialed.Swap(true) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return r.dial(ctx, network, addr)
+		}))
+		testkit.Must(t, r.client.Ready(t.Context()))
+		r.hold(backoff, 0)
 		done := r.start(t)
-		testkit.Pass(100 * time.Millisecond)
-		r.hold(backoff, time.Minute)
 		testkit.Pass(backoff + 100*time.Millisecond)
-		if len(done) == 0 || r.runs.Load() != 2 || r.running.Load() != 0 {
-			t.Fatalf("%d calls have ended, with %d runs of which %d continue", len(done), r.runs.Load(), r.running.Load())
+		if len(done) == 0 {
+			t.Fatal("the call waits for another connection")
 		}
 		testkit.WantError(t, "the call", (<-done).Err, mpreg.Failed, mpreg.ExecutedYes)
 	})

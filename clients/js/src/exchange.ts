@@ -171,10 +171,8 @@ export class Exchange {
     let hedge: Hedge | undefined; // it and its promises exist only after a silence, so that other calls stay cheap
     let cancelFirst: Cancel | undefined = undefined; // #send may fail before it returns
     const unsubscribe = link.onSilence((recovery) => {
-      hedge = new Hedge(this.#connection, link, (u, next) => this.#encode(u, next));
+      hedge = new Hedge(this.#connection, link, recovery, (u, next) => this.#encode(u, next));
       this.#hedges.push(hedge);
-      // The first attempt is then ahead, and the second would only take its bandwidth and the provider's slots.
-      void recovery.then(() => hedge?.cancel());
       void hedge.outcome.then((outcome) => outcome && end(resolve, outcome));
     });
     const cancel = () => {
@@ -187,7 +185,7 @@ export class Exchange {
       settle(value);
     };
     const responded = (response: Incoming) => {
-      if (hedge && response.error) void hedge.outcome.then((outcome) => end(resolve, outcome ?? response));
+      if (hedge && response.error) void hedge.finish().then((outcome) => end(resolve, outcome ?? response));
       else end(resolve, response);
     };
     cancelFirst = this.#send(link, responded, (error) => end(reject, error));

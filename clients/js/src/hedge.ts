@@ -5,10 +5,13 @@ import type { Link } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { Incoming } from "./protocol.js";
 
+/** The time for which a hedge outlasts a recovery, in case the first attempt fails on resuming. */
+const recoveryGrace = 500;
+
 /**
  * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
- * may only be paused, and may be the function's only provider. No error of the hedge ends it. Even a function's
- * own may be due to the pause, or to a lock of the first attempt.
+ * may only be paused, and may be the function's only provider. No error ends the other attempt. Even a function's
+ * own may be due to the pause, or to a lock of that attempt.
  */
 export class Hedge {
   /** Whether the request was written, and so may have run. */
@@ -18,8 +21,9 @@ export class Hedge {
   readonly #encode: (u: string, link: Link) => Encoded;
   readonly #outcome = new Deferred<Incoming | undefined>();
   #cancel?: Cancel;
+  #firstFailed = false;
 
-  constructor(connection: Connection, silent: Link, encode: (u: string, link: Link) => Encoded) {
+  constructor(connection: Connection, silent: Link, recovery: Promise<void>, encode: (u: string, link: Link) => Encoded) {
     this.#connection = connection;
     this.#silent = silent;
     this.#encode = encode;
@@ -27,6 +31,7 @@ export class Hedge {
     if (link) this.#send(link);
     else if (connection.closed) this.cancel();
     else this.#cancel = connection.wait({ connected: (next) => this.#send(next), failed: () => this.cancel() }, true);
+    void recovery.then(() => this.#recovered());
   }
 
   /** Resolves to undefined if the attempt fails. */
@@ -34,9 +39,22 @@ export class Hedge {
     return this.#outcome.promise;
   }
 
+  /** Returns the outcome after the first attempt has failed. A recovery no longer cancels a request that was sent. */
+  finish(): Promise<Incoming | undefined> {
+    this.#firstFailed = true;
+    return this.outcome;
+  }
+
   cancel(): void {
     this.#cancel?.();
     this.#outcome.resolve(undefined);
+  }
+
+  /** Beside a first attempt that runs again, a second would only take its bandwidth and the provider's slots. */
+  #recovered(): void {
+    if (!this.sent) return this.cancel();
+    const timer = setTimeout(() => this.#firstFailed || this.cancel(), recoveryGrace);
+    void this.outcome.then(() => clearTimeout(timer));
   }
 
   #send(link: Link): void {

@@ -2,17 +2,22 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { connected, fakeNode, outcome, twoNodes } from "./support.mjs";
 
-/** Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes. */
-function hastenKeepalive(t) {
+/**
+ * Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes.
+ * grace replaces the 500 ms for which a hedge outlasts a recovery.
+ */
+function hastenKeepalive(t, grace = 0) {
   const start = setTimeout;
-  t.mock.method(globalThis, "setTimeout", (callback, delay, ...rest) => start(callback, delay === 750 ? 25 : delay, ...rest));
+  const delays = { 750: 25, 500: grace };
+  t.mock.method(globalThis, "setTimeout", (callback, delay, ...rest) => start(callback, delays[delay] ?? delay, ...rest));
 }
 
 /** Returns a client whose first node has gone silent. */
-async function silenced(t) {
-  hastenKeepalive(t);
+async function silenced(t, grace) {
+  hastenKeepalive(t, grace);
   const [a, b] = await twoNodes(t);
   const { cluster, peer } = await connected(t, [a, b]);
   peer.silent = true;
@@ -20,8 +25,8 @@ async function silenced(t) {
 }
 
 /** Returns a call that two nodes have received, with their ends of the links and the requests. */
-async function hedged(t) {
-  const { cluster, first, b } = await silenced(t);
+async function hedged(t, grace) {
+  const { cluster, first, b } = await silenced(t, grace);
   const call = cluster.with({ idempotent: true }).call("f");
   const request = await first.next();
   const second = await b.next();
@@ -60,10 +65,30 @@ const scenarios = {
   },
 
   async "the function fails in the first attempt"(t) {
+    const { call, first, request, second, hedge } = await hedged(t, 50);
+    first.fail(request, 1003, { executed: "yes", command: "f" });
+    await sleep(100);
+    second.succeed(hedge, "second");
+    assert.equal(await call, "second");
+  },
+
+  async "the function fails on resuming"(t) {
+    const { call, first, request, second, hedge } = await hedged(t, 2 ** 30);
+    first.silent = false;
+    await first.sync();
+    first.fail(request, 1003, { executed: "yes", command: "f" });
+    await second.sync();
+    second.succeed(hedge, "second");
+    assert.equal(await call, "second");
+  },
+
+  async "the function fails after the recovery"(t) {
     const { call, first, request, second } = await hedged(t);
+    first.silent = false;
+    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    assert.equal((await second.next()).role, "cancel");
     first.fail(request, 1003, { executed: "yes", command: "f" });
     assert.deepEqual(await outcome(call), [1003, "yes"]);
-    assert.equal((await second.next()).role, "cancel");
   },
 
   async "the first bytes of a response end the hedge"(t) {
@@ -83,7 +108,10 @@ const scenarios = {
   },
 
   async "an error says that the canceled hedge may have run"(t) {
-    const { call, first, request } = await hedged(t);
+    const { call, first, request, second } = await hedged(t);
+    first.silent = false;
+    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    assert.equal((await second.next()).role, "cancel");
     first.fail(request, 1001, { executed: "no", command: "f" });
     assert.deepEqual(await outcome(call), [1001, "maybe"]);
   },

@@ -32,6 +32,7 @@ from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost or silent connection suggests that its node keeps failing
+RECOVERY_GRACE = 0.5  # seconds for which a hedge outlasts a recovery, in case the first attempt fails on resuming
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
@@ -109,6 +110,7 @@ class Exchange:
         self._window = window  # of a stream
         self._upload = upload
         self._input_failure: BaseException | None = None
+        self._hedge_sent = False  # whether the latest hedge has got a connection
         self._options = options
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
@@ -215,15 +217,21 @@ class Exchange:
         """Makes one attempt, and a second on the next connection for as long as the first is silent.
 
         The first attempt goes on, because its node may only be paused, and may be the function's only provider.
-        No error of the hedge ends it. Even a function's own may be due to the pause, or to a lock of the first attempt.
+        No error ends the other attempt. Even a function's own may be due to the pause, or to a lock of that attempt.
         """
         hedge: asyncio.Task[Message | None] | None = None
+        response: Message | None = None
 
         def start_hedge(first: Pending, recovery: asyncio.Future[None]) -> None:
             nonlocal hedge
-            hedge = connection.loop.create_task(self._hedge(connection, first, source, policy))
-            # The first attempt is then ahead, and the second would only take its bandwidth and the provider's slots.
-            recovery.add_done_callback(hedge.cancel)
+            self._hedge_sent = False
+            hedge = task = connection.loop.create_task(self._hedge(connection, first, source, policy, recovery))
+            recovery.add_done_callback(lambda _: connection.loop.call_later(RECOVERY_GRACE, end_hedge, task))
+
+        def end_hedge(task: asyncio.Task[Message | None]) -> None:
+            # Beside a first attempt that runs again, a second would only take its bandwidth and the provider's slots.
+            if response is None or task is not hedge or not self._hedge_sent:
+                task.cancel()
 
         try:
             response = await self._send(connection, start_hedge)
@@ -236,15 +244,18 @@ class Exchange:
                 hedge.cancel()
 
     async def _hedge(
-        self, silent: Connection, first: Pending, source: Pool | Pinned, policy: RetryPolicy
+        self, silent: Connection, first: Pending, source: Pool | Pinned, policy: RetryPolicy, recovery: asyncio.Future[None]
     ) -> Message | None:
         """Returns the response to a second attempt, or None if it has failed or was not made."""
         try:
             if len(self._encode(first.u, silent)) > MAX_HEDGE_BYTES:  # a queued request has no size yet
                 return None
             connection = source.usable() or await source.acquire(self._deadline, False)
-            if connection is silent or not (policy.is_isolated("silence", silent) or policy.withdraw()):
+            if connection is silent or recovery.done():
                 return None
+            if not (policy.is_isolated("silence", silent) or policy.withdraw()):
+                return None
+            self._hedge_sent = True
             response = await self._send(connection)
         except Exception:  # the request was not sent, so the first attempt decides
             return None

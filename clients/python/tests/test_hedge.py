@@ -12,9 +12,13 @@ from tests.fakenode import PATIENCE, TEXT, AsyncCase, echo, freezing, ignore
 class HedgeTest(AsyncCase):
     def setUp(self):
         super().setUp()
-        no_delay = mock.patch.object(_connection, "HEDGE_DELAY", 0)
-        no_delay.start()
-        self.addCleanup(no_delay.stop)
+        self.patch(_connection, "HEDGE_DELAY", 0)
+        self.patch(_exchange, "RECOVERY_GRACE", 0)
+
+    def patch(self, module, name, value):
+        patch = mock.patch.object(module, name, value)
+        patch.start()
+        self.addCleanup(patch.stop)
 
     async def test_blocking_client(self):
         a, b = self.node(freezing), self.node(echo)
@@ -57,10 +61,29 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await call, "first")
 
     async def test_function_fails_in_the_first_attempt(self):
+        self.patch(_exchange, "RECOVERY_GRACE", 0.5)
+        call, (first, request), (second, hedge) = await self.hedged()
+        first.fail(request, mpreg.INTERNAL, executed="yes", command="f")
+        await asyncio.sleep(0.6)
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await call, "second")
+
+    async def test_function_fails_on_resuming(self):
+        self.patch(_exchange, "RECOVERY_GRACE", 10 * PATIENCE)
+        call, (first, request), (second, hedge) = await self.hedged()
+        first.node.awake.set()
+        first.respond({"u": "of an earlier call"}, {})
+        await asyncio.sleep(0.05)  # so that the recovery comes before the error
+        await self.reject(first, request, "yes")
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await call, "second")
+
+    async def test_function_fails_after_the_recovery(self):
         call, (first, request), (second, _) = await self.hedged()
+        first.node.awake.set()
+        await second.node.next("cancel")
         first.fail(request, mpreg.INTERNAL, executed="yes", command="f")
         await self.fails(call, mpreg.INTERNAL, "yes")
-        await second.node.next("cancel")
 
     async def test_first_bytes_of_a_response_end_the_hedge(self):
         call, (first, request), (second, _) = await self.hedged()
@@ -78,7 +101,9 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await call, "second")
 
     async def test_error_says_that_the_canceled_hedge_may_have_run(self):
-        call, (first, request), _ = await self.hedged()
+        call, (first, request), (second, _) = await self.hedged()
+        first.node.awake.set()
+        await second.node.next("cancel")
         first.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
         await self.fails(call, mpreg.NOT_FOUND, "maybe")
 
