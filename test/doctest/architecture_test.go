@@ -29,10 +29,13 @@ func TestPackageList(t *testing.T) {
 	}
 }
 
-// TestGuideToTests checks that test/README.md describes each suite, and names the tests for each internal package.
+// TestGuideToTests checks that test/README.md describes each suite, and that .ci/faults has suites for each internal package.
 func TestGuideToTests(t *testing.T) {
-	guide := read(t, "test/README.md")
-	for dir, section := range map[string]string{"test": "The suites", "internal": "Suites for planted faults"} {
+	lists := map[string]document{
+		"test":     read(t, "test/README.md").section(t, "The suites"),
+		"internal": read(t, "test/faults/suites.md"),
+	}
+	for dir, list := range lists {
 		entries, err := os.ReadDir(filepath.Join(root, dir))
 		testkit.Must(t, err)
 		var want, listed []string
@@ -41,12 +44,12 @@ func TestGuideToTests(t *testing.T) {
 				want = append(want, entry.Name())
 			}
 		}
-		for _, match := range regexp.MustCompile("`"+dir+"/([a-z]+)`").FindAllStringSubmatch(guide.section(t, section).text, -1) {
+		for _, match := range regexp.MustCompile("`"+dir+"/([a-z]+)`").FindAllStringSubmatch(list.text, -1) {
 			listed = append(listed, match[1])
 		}
 		slices.Sort(listed)
 		if diff := cmp.Diff(want, listed); diff != "" {
-			t.Errorf("packages of %s in the section %q (-there +listed):\n%s", dir, section, diff)
+			t.Errorf("packages of %s in %s (-there +listed):\n%s", dir, list.name, diff)
 		}
 	}
 }

@@ -18,8 +18,8 @@ func (m *module) git(ctx context.Context, args ...string) (string, error) {
 	return output(ctx, m.Dir, "git", append([]string{"--no-optional-locks", "--literal-pathspecs"}, args...)...)
 }
 
-// baseCommit resolves the commit that the user has named. The default is that of .ci/fuzz: the commit at which this branch
-// left the main one, or the parent of HEAD if nothing has changed since.
+// baseCommit resolves the commit that the user has named. The default is that of .ci/lib/diff.sh: the commit at which this
+// branch left the main one, or the parent of HEAD if nothing has changed since.
 func (m *module) baseCommit(ctx context.Context, name string) (string, error) {
 	if _, err := m.git(ctx, "rev-parse", "--git-dir"); err != nil {
 		return "", fmt.Errorf("cannot find the changes; name packages or files instead: %w", err)

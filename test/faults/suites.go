@@ -14,7 +14,7 @@ import (
 
 // guidePage has the table of the suites that guard each package. Nearly every test depends on the core of the library, so
 // the imports alone would select far too many.
-const guidePage = "test/README.md"
+const guidePage = "test/faults/suites.md"
 
 // suites returns the packages whose tests run.
 func (c *campaign) suites(ctx context.Context, faults []*fault) (suites []*pkg, err error) {
