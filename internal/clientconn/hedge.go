@@ -2,6 +2,7 @@ package clientconn
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +16,12 @@ import (
 // result counts. They are not moved, because the node may only be paused. A request would then lose its progress, or
 // fail if that node is the only provider of its function.
 //
-// The hedges end soon after the link recovers, because they would only take bandwidth and capacity from the first attempts.
-// Until then no error ends the other attempt, not even a function's own. The function may have failed because of the
-// pause, or because the other attempt holds a lock.
+// No error ends the other attempt, not even a function's own. The function may have failed because of the pause, or
+// because the other attempt holds a lock.
+//
+// When the link recovers, a hedge that is behind its first attempt is canceled, because it would only take capacity from
+// that. But a request that was sent into the silence arrives only with the recovery, so its hedge is ahead. That hedge is
+// canceled only if the link carries a large transfer, with which it would compete for bandwidth.
 
 const (
 	// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
@@ -29,6 +33,10 @@ const (
 
 	// recoveryGrace is how long hedges outlast a recovery, so that they can replace the first attempts that fail on resuming.
 	recoveryGrace = 500 * time.Millisecond
+
+	// arrivedAge is the age from which a hedged request was certainly sent before the silence, which lasts at most 6 s until
+	// requests are hedged.
+	arrivedAge = 6500 * time.Millisecond
 )
 
 // attempt makes one attempt to execute a request on cl. It only tags a request that may be hedged, so that a link that works
@@ -38,7 +46,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	if !rt.Idempotent || rt.Receiver != nil || rt.Request.Input() != nil || isNodeSpecific(rt.Request) {
 		return c.sendOn(ctx, cl, rt)
 	}
-	rt.ctx, rt.hedge = ctx, nil
+	rt.ctx, rt.sentAt, rt.hedge = ctx, time.Now(), nil
 	rt.Buffer.SetTag(rt)
 	response, err := c.sendOn(ctx, cl, rt)
 	rt.Buffer.SetTag(nil)
@@ -69,8 +77,11 @@ type silence struct {
 
 // lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
 // may have failed. So it takes a pong, or a transfer behind which the pong may be waiting.
-func (s *silence) lasts() bool {
-	return s.link.Link.Replies() == s.replies && s.link.Link.BytesReceived()-s.received < link.LargeMessage
+func (s *silence) lasts() bool { return s.link.Link.Replies() == s.replies && !s.hasTransfer() }
+
+// hasTransfer reports whether the link has received much since the silence began.
+func (s *silence) hasTransfer() bool {
+	return s.link.Link.BytesReceived()-s.received >= link.LargeMessage
 }
 
 // outlasts waits for d, and reports whether the link is still open and silent.
@@ -83,43 +94,51 @@ func (s *silence) outlasts(d time.Duration) bool {
 	}
 }
 
-// hedge hedges the tagged requests, and cancels the hedges that are not needed if the link recovers. If it ends instead, all
-// continue.
+// hedge hedges the tagged requests that have no hedge running, and waits until the link recovers or ends.
 func (s *silence) hedge() {
 	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
 	var hedges []*hedge
 	s.link.EachTagged(func(id uint64, tag any) {
 		rt, _ := tag.(*RoundTrip)
+		if rt.hedge != nil && !isClosed(rt.hedge.done) {
+			return
+		}
 		ctx, cancel := context.WithCancel(rt.ctx)
-		mayHaveRun := rt.hedge != nil && rt.hedge.mayHaveRun
-		rt.hedge = &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{}), mayHaveRun: mayHaveRun}
-		hedges = append(hedges, rt.hedge)
-		go rt.hedge.run(ctx, s, id) // outcome waits for it, or else the loop below
+		h := &hedge{request: *rt.Request, isBehind: time.Since(rt.sentAt) >= arrivedAge, cancel: cancel, done: make(chan struct{})}
+		h.mayHaveRun = rt.hedge != nil && rt.hedge.mayHaveRun
+		rt.hedge = h
+		hedges = append(hedges, h)
+		go h.run(ctx, s, id) // outcome waits for it
 	})
-	if len(hedges) == 0 {
-		return
+	for silent := len(hedges) > 0; silent; {
+		silent = s.outlasts(recoveryPoll)
 	}
-	for s.outlasts(recoveryPoll) {
-		continue
-	}
-	select {
-	case <-s.link.ended:
-		return
-	case <-time.After(recoveryGrace):
-	}
-	for _, h := range hedges {
-		if !h.sent.Load() || !h.firstFailed.Load() {
-			h.cancel()
-			<-h.done
+	s.link.conn.goroutines.Go(func() { s.cancelUnneeded(hedges) })
+}
+
+// cancelUnneeded watches the hedges of a recovered link until they are done. If the link ends, they all continue.
+func (s *silence) cancelUnneeded(hedges []*hedge) {
+	for len(hedges) > 0 {
+		select {
+		case <-s.link.ended:
+			return
+		case <-time.After(recoveryGrace):
+		}
+		hedges = slices.DeleteFunc(hedges, func(h *hedge) bool { return isClosed(h.done) })
+		for _, h := range hedges {
+			if !h.sent.Load() || !h.firstFailed.Load() && (h.isBehind || s.hasTransfer()) {
+				h.cancel()
+			}
 		}
 	}
 }
 
 // A hedge is the second attempt of a request whose link has gone silent.
 type hedge struct {
-	request wire.Request // a copy, because sending sets the timeout
-	cancel  context.CancelFunc
-	done    chan struct{}
+	request  wire.Request // a copy, because sending sets the timeout
+	isBehind bool         // the first attempt had arrived before the silence
+	cancel   context.CancelFunc
+	done     chan struct{}
 
 	sent, firstFailed atomic.Bool
 

@@ -2,6 +2,7 @@ package clientconn
 
 import (
 	"context"
+	"time"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpc"
@@ -30,6 +31,7 @@ type RoundTrip struct {
 	Idempotent bool         // the request may safely run twice
 	AnyNode    bool         // any node can respond for the whole cluster
 
-	ctx   context.Context // of the pending attempt, if that may be hedged
-	hedge *hedge          // of that attempt; nil unless its link has gone silent
+	ctx    context.Context // of the pending attempt, if that may be hedged
+	sentAt time.Time       // of that attempt
+	hedge  *hedge          // of that attempt; nil unless its link has gone silent
 }

@@ -102,21 +102,27 @@ func (r *recoveryRig) start(t *testing.T, args ...any) <-chan testkit.Outcome[mp
 // backoff is how long TCP keeps a connection quiet after an outage of about 4 s.
 const backoff = 6400 * time.Millisecond
 
+// lead is how long before a silence a call must begin, so that its client knows that it has arrived.
+const lead = 2500 * time.Millisecond
+
 func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 	for name, test := range map[string]struct {
+		lead   time.Duration
 		writes time.Duration // for which they are held
 		result int           // bytes of another call, whose response arrives when the reads resume
 		want   int32
 	}{
-		"pong":                     {writes: backoff, want: 1},
-		"transfer before the pong": {writes: time.Minute, result: 100_000, want: 1},
-		"only a late response":     {writes: time.Minute, result: 10, want: 2},
+		"pong":                      {lead: lead, writes: backoff, want: 1},
+		"transfer before the pong":  {lead: lead, writes: time.Minute, result: 100_000, want: 1},
+		"only a late response":      {lead: lead, writes: time.Minute, result: 10, want: 2},
+		"a recent call":             {lead: 100 * time.Millisecond, writes: backoff, want: 2},
+		"a recent call, a transfer": {lead: 100 * time.Millisecond, writes: backoff, result: 100_000, want: 1},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 9*time.Second) })
+			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, test.lead+9*time.Second) })
 			r.cluster.Node(0).Server().MustRegister("other", func() iter.Seq2[string, error] {
 				return func(yield func(string, error) bool) {
-					testkit.Pass(2 * time.Second)
+					testkit.Pass(test.lead + 2*time.Second)
 					yield(strings.Repeat("x", test.result), nil)
 				}
 			})
@@ -126,7 +132,7 @@ func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 				}
 			}()
 			done := r.start(t)
-			testkit.Pass(100 * time.Millisecond)
+			testkit.Pass(test.lead)
 			r.hold(backoff, test.writes)
 			testkit.Pass(backoff - 100*time.Millisecond)
 			if got := r.running.Load(); got != 2 {
@@ -141,18 +147,44 @@ func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 	}
 }
 
-// TestFunctionsErrorAfterASilence has a function that fails in its first run. The connection recovers after 6.5 s, and
-// the hedge starts before 5.5 s.
+// TestHedgeThatIsAheadMeetsTheDeadline makes a call during a silence, so that its first attempt starts too late.
+func TestHedgeThatIsAheadMeetsTheDeadline(t *testing.T) {
+	for name, test := range map[string]struct {
+		work  time.Duration
+		again bool // the connection goes silent once more
+	}{
+		"one silence":  {work: 4 * time.Second},
+		"two silences": {work: 20 * time.Second, again: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, test.work) })
+			r.client = r.client.With(mpreg.Timeout(test.work + 6*time.Second))
+			first := r.latest.Load()
+			first.hold(backoff, backoff)
+			done := r.start(t)
+			if test.again {
+				testkit.Pass(backoff + time.Second)
+				first.hold(time.Hour, time.Hour)
+			}
+			if err := (<-done).Err; err != nil || r.runs.Load() != 2 {
+				t.Errorf("got %v after %d runs, want a result after 2", err, r.runs.Load())
+			}
+		})
+	}
+}
+
+// TestFunctionsErrorAfterASilence has a function that fails in its first run.
 func TestFunctionsErrorAfterASilence(t *testing.T) {
 	for name, test := range map[string]struct {
-		work, within time.Duration
-		hedgeErr     error
-		served       bool
+		after    time.Duration // from the recovery until the error
+		hedgeErr error
+		wait     time.Duration // from the error until the call ends, at most
+		served   bool
 	}{
-		"with the recovery":                 {work: 6 * time.Second, within: 11500 * time.Millisecond, served: true},
-		"shortly after it":                  {work: 6900 * time.Millisecond, within: 12400 * time.Millisecond, served: true},
-		"with the recovery, and both fail":  {work: 6 * time.Second, within: 11500 * time.Millisecond, hedgeErr: errors.New("late")},
-		"after the hedge has been canceled": {work: 7200 * time.Millisecond, within: 7300 * time.Millisecond},
+		"with the recovery":                 {after: -time.Second, wait: lead + 6*time.Second, served: true},
+		"shortly after it":                  {after: 400 * time.Millisecond, wait: lead + 6*time.Second, served: true},
+		"with the recovery, and both fail":  {after: -time.Second, wait: lead + 6*time.Second, hedgeErr: errors.New("late")},
+		"after the hedge has been canceled": {after: 700 * time.Millisecond, wait: 100 * time.Millisecond},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			var hasRun atomic.Bool
@@ -161,12 +193,12 @@ func TestFunctionsErrorAfterASilence(t *testing.T) {
 				if !hasRun.Swap(true) {
 					err = errors.New("sold out")
 				}
-				return errors.Join(workFor(ctx, test.work), err)
+				return errors.Join(workFor(ctx, lead+backoff+test.after), err)
 			})
 			done := r.start(t)
-			testkit.Pass(100 * time.Millisecond)
+			testkit.Pass(lead)
 			r.hold(backoff, backoff)
-			testkit.Pass(test.within - 100*time.Millisecond)
+			testkit.Pass(backoff + test.after + test.wait)
 			if len(done) == 0 || r.runs.Load() != 2 || r.running.Load() != 0 {
 				t.Fatalf("%d calls have ended, with %d runs of which %d continue", len(done), r.runs.Load(), r.running.Load())
 			}
@@ -206,7 +238,7 @@ func TestFunctionsErrorDoesNotWaitForTheNextConnection(t *testing.T) {
 func TestHedgeRestartsIfTheRecoveredNodeCannotServe(t *testing.T) {
 	inBubble(t, "denied", func(t *testing.T) {
 		deny := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error {
-			testkit.Pass(time.Second)
+			testkit.Pass(lead + backoff + time.Second)
 			return errors.New("cannot reach the policy store")
 		})
 		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
@@ -216,8 +248,8 @@ func TestHedgeRestartsIfTheRecoveredNodeCannotServe(t *testing.T) {
 		c.WaitConverged()
 		client := c.ClientOf([]int{0, 1}, mpreg.Idempotent())
 		testkit.Must(t, client.Ready(t.Context()))
-		c.Node(0).Freeze()
-		time.AfterFunc(backoff, c.Node(0).Thaw)
+		time.AfterFunc(lead, c.Node(0).Freeze)
+		time.AfterFunc(lead+backoff, c.Node(0).Thaw)
 		_, err := client.Call(t.Context(), "f", 5*time.Second)
 		testkit.Must(t, err)
 	})
@@ -270,16 +302,16 @@ func TestHedgesOfARepeatedSilenceUseTheRetryBudget(t *testing.T) {
 
 func TestCallIsHedgedAgainIfTheRecoveryDoesNotLast(t *testing.T) {
 	inBubble(t, "silent for good", func(t *testing.T) {
-		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 8*time.Second) })
+		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 10*time.Second) })
 		first := r.latest.Load()
 		done := r.start(t)
-		testkit.Pass(100 * time.Millisecond)
+		testkit.Pass(lead)
 		first.hold(backoff, backoff)
 		testkit.Pass(backoff + 500*time.Millisecond)
 		first.hold(time.Hour, time.Hour)
-		testkit.Pass(16500 * time.Millisecond) // two probes and a run, but less than the keepalive
-		if len(done) == 0 {
-			t.Fatalf("the call still waits after %d runs", r.runs.Load())
+		testkit.Pass(18500 * time.Millisecond) // two probes and a run, but less than the keepalive
+		if len(done) == 0 || r.runs.Load() != 3 {
+			t.Fatalf("%d calls have ended after %d runs, want one after 3", len(done), r.runs.Load())
 		}
 		testkit.Must(t, (<-done).Err)
 	})

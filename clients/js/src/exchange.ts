@@ -170,8 +170,10 @@ export class Exchange {
   #sendWithHedge(link: Link, resolve: (response: Incoming) => void, reject: (reason: unknown) => void): Cancel {
     let hedge: Hedge | undefined; // it and its promises exist only after a silence, so that other calls stay cheap
     let cancelFirst: Cancel | undefined = undefined; // #send may fail before it returns
+    const sentAt = performance.now();
     const unsubscribe = link.onSilence((recovery) => {
-      hedge = new Hedge(this.#connection, link, recovery, (u, next) => this.#encode(u, next));
+      if (hedge && !hedge.done) return;
+      hedge = new Hedge(this.#connection, link, recovery, performance.now() - sentAt, (u, next) => this.#encode(u, next));
       this.#hedges.push(hedge);
       void hedge.outcome.then((outcome) => outcome && end(resolve, outcome));
     });

@@ -7,6 +7,9 @@ import type { Incoming } from "./protocol.js";
 
 /** The time for which a hedge outlasts a recovery, in case the first attempt fails on resuming. */
 const recoveryGrace = 500;
+/** The age from which a hedged request was certainly sent before the silence, which lasts at most 6 s until then. */
+const arrivedAge = 6500;
+const largeTransfer = 64 * 1024;
 
 /**
  * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
@@ -16,6 +19,7 @@ const recoveryGrace = 500;
 export class Hedge {
   /** Whether the request was written, and so may have run. */
   sent = false;
+  done = false;
   readonly #connection: Connection;
   readonly #silent: Link;
   readonly #encode: (u: string, link: Link) => Encoded;
@@ -23,7 +27,8 @@ export class Hedge {
   #cancel?: Cancel;
   #firstFailed = false;
 
-  constructor(connection: Connection, silent: Link, recovery: Promise<void>, encode: (u: string, link: Link) => Encoded) {
+  /** age is that of the first attempt, in milliseconds. */
+  constructor(connection: Connection, silent: Link, recovery: Promise<void>, age: number, encode: (u: string, link: Link) => Encoded) {
     this.#connection = connection;
     this.#silent = silent;
     this.#encode = encode;
@@ -31,7 +36,11 @@ export class Hedge {
     if (link) this.#send(link);
     else if (connection.closed) this.cancel();
     else this.#cancel = connection.wait({ connected: (next) => this.#send(next), failed: () => this.cancel() }, true);
-    void recovery.then(() => this.#recovered());
+    // A hedge that is behind its first attempt only takes capacity from it. But a request that was sent into the silence
+    // arrives with the recovery, so its hedge is ahead. That does harm only beside a large transfer.
+    const transferAt = silent.received() + largeTransfer;
+    void recovery.then(() => this.#cancelIf(() => age >= arrivedAge || silent.received() >= transferAt));
+    void this.outcome.then(() => (this.done = true));
   }
 
   /** Resolves to undefined if the attempt fails. */
@@ -50,11 +59,11 @@ export class Hedge {
     this.#outcome.resolve(undefined);
   }
 
-  /** Beside a first attempt that runs again, a second would only take its bandwidth and the provider's slots. */
-  #recovered(): void {
+  /** Watches the hedge from the recovery until it is done. */
+  #cancelIf(isUnneeded: () => boolean): void {
     if (!this.sent) return this.cancel();
-    const timer = setTimeout(() => this.#firstFailed || this.cancel(), recoveryGrace);
-    void this.outcome.then(() => clearTimeout(timer));
+    const timer = setInterval(() => !this.#firstFailed && isUnneeded() && this.cancel(), recoveryGrace);
+    void this.outcome.then(() => clearInterval(timer));
   }
 
   #send(link: Link): void {

@@ -201,6 +201,11 @@ export class Link {
     return () => void this.#silenceListeners.delete(listener);
   }
 
+  /** Increases with each byte that arrives, or with each message if the runtime hides the socket. */
+  received(): number {
+    return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
+  }
+
   /** Keeps the link open even if it is retired, until release is called. */
   hold(): void {
     this.#holds++;
@@ -282,7 +287,7 @@ export class Link {
   #monitor(): void {
     const silent = `${redact(this.url)} stopped responding`;
     this.#keepalive = new Keepalive({
-      received: () => this.#received(),
+      received: () => this.received(),
       expectsResponse: () => this.#pending.size > 0 || this.#responseOverdue || this.congested,
       probe: () => void this.roundTrip(),
       unresponsive: () => this.retire(silent),
@@ -291,10 +296,6 @@ export class Link {
       isReachable: () => this.#isReachable(),
       lost: () => this.close(silent),
     }, this.#config.keepalive || Infinity);
-  }
-
-  #received(): number {
-    return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
   }
 
   #reportSilence(): void {

@@ -1,33 +1,37 @@
-// An idempotent request on a silent link is sent again, until that link recovers.
+// An idempotent request on a silent link is sent again. After a recovery, only the attempts that may help continue.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connected, fakeNode, outcome, twoNodes } from "./support.mjs";
 
-/**
- * Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes.
- * grace replaces the 500 ms for which a hedge outlasts a recovery.
- */
-function hastenKeepalive(t, grace = 0) {
+/** Makes the keepalive tick every 25 ms instead of every 750. It measures silence in ticks, so only the wait changes. */
+function hastenKeepalive(t) {
   const start = setTimeout;
-  const delays = { 750: 25, 500: grace };
-  t.mock.method(globalThis, "setTimeout", (callback, delay, ...rest) => start(callback, delays[delay] ?? delay, ...rest));
+  t.mock.method(globalThis, "setTimeout", (callback, delay, ...rest) => start(callback, delay === 750 ? 25 : delay, ...rest));
 }
 
 /** Returns a client whose first node has gone silent. */
-async function silenced(t, grace) {
-  hastenKeepalive(t, grace);
+async function silenced(t) {
+  hastenKeepalive(t);
   const [a, b] = await twoNodes(t);
   const { cluster, peer } = await connected(t, [a, b]);
   peer.silent = true;
   return { cluster, first: peer, b };
 }
 
-/** Returns a call that two nodes have received, with their ends of the links and the requests. */
-async function hedged(t, grace) {
-  const { cluster, first, b } = await silenced(t, grace);
+/**
+ * Returns a call that two nodes have received, with their ends of the links and the requests. grace replaces the 500 ms
+ * for which a hedge outlasts a recovery, and age is the age of the call when it is hedged.
+ */
+async function hedged(t, { grace = 1, age = 6500 } = {}) {
+  const { cluster, first, b } = await silenced(t);
+  const repeat = setInterval;
+  t.mock.method(globalThis, "setInterval", (callback, delay) => repeat(callback, delay === 500 ? grace : delay));
+  let now = Math.ceil(performance.now());
+  t.mock.method(performance, "now", () => now);
   const call = cluster.with({ idempotent: true }).call("f");
+  setImmediate(() => (now += age));
   const request = await first.next();
   const second = await b.next();
   return { call, first, request, second, hedge: await second.next() };
@@ -65,7 +69,7 @@ const scenarios = {
   },
 
   async "the function fails in the first attempt"(t) {
-    const { call, first, request, second, hedge } = await hedged(t, 50);
+    const { call, first, request, second, hedge } = await hedged(t);
     first.fail(request, 1003, { executed: "yes", command: "f" });
     await sleep(100);
     second.succeed(hedge, "second");
@@ -73,7 +77,7 @@ const scenarios = {
   },
 
   async "the function fails on resuming"(t) {
-    const { call, first, request, second, hedge } = await hedged(t, 2 ** 30);
+    const { call, first, request, second, hedge } = await hedged(t, { grace: 2 ** 30 });
     first.silent = false;
     await first.sync();
     first.fail(request, 1003, { executed: "yes", command: "f" });
@@ -89,6 +93,26 @@ const scenarios = {
     assert.equal((await second.next()).role, "cancel");
     first.fail(request, 1003, { executed: "yes", command: "f" });
     assert.deepEqual(await outcome(call), [1003, "yes"]);
+  },
+
+  async "the hedge of a call that was sent into the silence continues"(t) {
+    const { call, first, second, hedge } = await hedged(t, { age: 6000 });
+    first.succeed({ u: "of an earlier call", cmds: hedge.cmds }, "late");
+    await sleep(500); // the link goes silent again, which must not start a third attempt
+    await second.sync();
+    second.succeed(hedge, "second");
+    assert.deepEqual([await call, second.values], ["second", []]);
+  },
+
+  async "a large transfer ends that hedge"(t) {
+    const { call, first, request, second } = await hedged(t, { age: 6000 });
+    first.silent = false;
+    await first.sync();
+    await sleep(20);
+    first.ws.send(`{"role":"rpc-response",${" ".repeat(64 << 10)}`, { fin: false });
+    assert.equal((await second.next()).role, "cancel");
+    first.ws.send(`"u":"${request.u}","r":{"f":"first"}}`);
+    assert.equal(await call, "first");
   },
 
   async "the first bytes of a response end the hedge"(t) {

@@ -286,14 +286,14 @@ class Connection:
 
     async def _keep_alive(self) -> None:
         websocket, settings = self._websocket, self._settings
-        reads = websocket.reads
+        received = websocket.received
         silence = 0.0  # the sum of the intervals since bytes last arrived
         probes = 0  # checks in that time at which a response was expected
         while True:
             expecting = self._pending or self._missed or websocket.holding
             interval = await self._wait_for_check(idle=not expecting and 0 < silence < settings.ping_interval)
-            if websocket.reads != reads:
-                reads, silence, probes, self._missed = websocket.reads, 0.0, 0, False
+            if websocket.received != received:
+                received, silence, probes, self._missed = websocket.received, 0.0, 0, False
                 continue
             websocket.release_buffer()
             # An idle interval must not use up the time that the node has to respond to the first ping.
@@ -309,6 +309,11 @@ class Connection:
                 self.leave(move_unwritten=websocket.holding)
             if probes > MAX_SILENT_PROBES and (probes - 1) * self._interval >= HEDGE_DELAY:
                 self._report_silence()
+
+    @property
+    def received(self) -> int:
+        """The number of bytes that have arrived."""
+        return self._websocket.received
 
     def _report_silence(self) -> None:
         if self._websocket.next_read is not None and not self._websocket.next_read.done():

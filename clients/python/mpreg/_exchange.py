@@ -33,6 +33,8 @@ from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost or silent connection suggests that its node keeps failing
 RECOVERY_GRACE = 0.5  # seconds for which a hedge outlasts a recovery, in case the first attempt fails on resuming
+ARRIVED_AGE = 6.5  # seconds from which a hedged request was certainly sent before the silence, which lasts at most 6
+LARGE_TRANSFER = 64 << 10  # bytes
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
@@ -221,17 +223,26 @@ class Exchange:
         """
         hedge: asyncio.Task[Message | None] | None = None
         response: Message | None = None
+        loop, sent_at = connection.loop, time.monotonic()
 
         def start_hedge(first: Pending, recovery: asyncio.Future[None]) -> None:
             nonlocal hedge
+            if hedge is not None and not hedge.done():
+                return
             self._hedge_sent = False
-            hedge = task = connection.loop.create_task(self._hedge(connection, first, source, policy, recovery))
-            recovery.add_done_callback(lambda _: connection.loop.call_later(RECOVERY_GRACE, end_hedge, task))
+            hedge = task = loop.create_task(self._hedge(connection, first, source, policy, recovery))
+            # A hedge that is behind its first attempt only takes capacity from it. But a request that was sent into the
+            # silence arrives with the recovery, so its hedge is ahead. That does harm only beside a large transfer.
+            is_behind = time.monotonic() - sent_at >= ARRIVED_AGE
+            transfer_at = connection.received + LARGE_TRANSFER
 
-        def end_hedge(task: asyncio.Task[Message | None]) -> None:
-            # Beside a first attempt that runs again, a second would only take its bandwidth and the provider's slots.
-            if response is None or task is not hedge or not self._hedge_sent:
-                task.cancel()
+            def cancel_if_unneeded() -> None:
+                if not self._hedge_sent or (response is None and (is_behind or connection.received >= transfer_at)):
+                    task.cancel()
+                elif not task.done():
+                    loop.call_later(RECOVERY_GRACE, cancel_if_unneeded)
+
+            recovery.add_done_callback(lambda _: loop.call_later(RECOVERY_GRACE, cancel_if_unneeded))
 
         try:
             response = await self._send(connection, start_hedge)

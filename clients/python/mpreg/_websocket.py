@@ -104,7 +104,7 @@ class WebSocket(asyncio.BufferedProtocol):
 
         self.head = Head()  # of the response to the handshake
         self.batch_writes = False
-        self.reads = 0  # increases whenever bytes arrive
+        self.received = 0  # bytes
         self.next_read: asyncio.Future[None] | None = None  # if set, it is resolved by any bytes but a close frame
         self.handshake: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # why it failed, or ""
         # It gets a message and its size in bytes, and must not keep a memoryview.
@@ -296,7 +296,7 @@ class WebSocket(asyncio.BufferedProtocol):
     def buffer_updated(self, nbytes: int) -> None:
         if self._ended:
             return
-        self.reads += 1
+        self.received += nbytes
         try:
             self._receive(self._buffer[:nbytes])
         except Exception as failure:

@@ -1,4 +1,4 @@
-"""An idempotent request on a silent connection is sent again, until that connection recovers."""
+"""An idempotent request on a silent connection is sent again. After a recovery, only useful attempts continue."""
 
 import asyncio
 import threading
@@ -13,7 +13,8 @@ class HedgeTest(AsyncCase):
     def setUp(self):
         super().setUp()
         self.patch(_connection, "HEDGE_DELAY", 0)
-        self.patch(_exchange, "RECOVERY_GRACE", 0)
+        self.patch(_exchange, "RECOVERY_GRACE", 0.001)
+        self.patch(_exchange, "ARRIVED_AGE", 0)
 
     def patch(self, module, name, value):
         patch = mock.patch.object(module, name, value)
@@ -84,6 +85,25 @@ class HedgeTest(AsyncCase):
         await second.node.next("cancel")
         first.fail(request, mpreg.INTERNAL, executed="yes", command="f")
         await self.fails(call, mpreg.INTERNAL, "yes")
+
+    async def test_hedge_of_a_call_that_was_sent_into_the_silence_continues(self):
+        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+        call, (first, _), (second, hedge) = await self.hedged()
+        first.respond({"u": "of an earlier call"}, {})
+        await asyncio.sleep(0.5)  # the connection goes silent again, which must not start a third attempt
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
+        self.assertEqual(len(second.node.received()), 1)
+
+    async def test_large_transfer_ends_that_hedge(self):
+        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+        call, (first, request), (second, _) = await self.hedged()
+        first.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
+        await asyncio.sleep(0.05)
+        first.send_frame(0, b" " * (64 << 10), fin=False)
+        await second.node.next("cancel")
+        first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
+        self.assertEqual(await call, "first")
 
     async def test_first_bytes_of_a_response_end_the_hedge(self):
         call, (first, request), (second, _) = await self.hedged()
