@@ -94,13 +94,13 @@ func (s *silence) outlasts(d time.Duration) bool {
 	}
 }
 
-// hedge hedges the tagged requests that have no hedge running, and waits until the link recovers or ends.
+// hedge hedges the tagged requests unless they have a hedge already, and waits until the link recovers or ends.
 func (s *silence) hedge() {
 	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
 	var hedges []*hedge
 	s.link.EachTagged(func(id uint64, tag any) {
 		rt, _ := tag.(*RoundTrip)
-		if rt.hedge != nil && !isClosed(rt.hedge.done) {
+		if rt.hedge != nil && !rt.hedge.isWithdrawn() {
 			return
 		}
 		ctx, cancel := context.WithCancel(rt.ctx)
@@ -147,6 +147,9 @@ type hedge struct {
 	mayHaveRun bool
 	canceled   bool // it was sent, and then its context ended
 }
+
+// isWithdrawn reports whether h was canceled or has ended unsent, so that another hedge may take its place.
+func (h *hedge) isWithdrawn() bool { return isClosed(h.done) && (h.canceled || !h.sent.Load()) }
 
 // run sends the request on the next link, unless it is too large or the retry budget forbids that. A success ends the first
 // attempt, whose ID is first.

@@ -173,6 +173,23 @@ func TestHedgeThatIsAheadMeetsTheDeadline(t *testing.T) {
 	}
 }
 
+func TestFailedHedgeIsNotRepeated(t *testing.T) {
+	inBubble(t, "two silences", func(t *testing.T) {
+		r := newRecoveryRig(t, func(ctx context.Context) error {
+			return errors.Join(workFor(ctx, 4*time.Second), errors.New("sold out"))
+		})
+		first := r.latest.Load()
+		first.hold(backoff, backoff)
+		done := r.start(t)
+		testkit.Pass(backoff + 300*time.Millisecond)
+		first.hold(9*time.Second, 9*time.Second)
+		testkit.WantError(t, "the call", (<-done).Err, mpreg.Failed, mpreg.ExecutedYes)
+		if runs := r.runs.Load(); runs != 2 {
+			t.Errorf("the function ran %d times, want 2", runs)
+		}
+	})
+}
+
 // TestFunctionsErrorAfterASilence has a function that fails in its first run.
 func TestFunctionsErrorAfterASilence(t *testing.T) {
 	for name, test := range map[string]struct {

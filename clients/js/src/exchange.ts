@@ -172,7 +172,7 @@ export class Exchange {
     let cancelFirst: Cancel | undefined = undefined; // #send may fail before it returns
     const sentAt = performance.now();
     const unsubscribe = link.onSilence((recovery) => {
-      if (hedge && !hedge.done) return;
+      if (hedge && !hedge.withdrawn) return;
       hedge = new Hedge(this.#connection, link, recovery, performance.now() - sentAt, (u, next) => this.#encode(u, next));
       this.#hedges.push(hedge);
       void hedge.outcome.then((outcome) => outcome && end(resolve, outcome));

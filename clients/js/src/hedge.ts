@@ -19,7 +19,8 @@ const largeTransfer = 64 * 1024;
 export class Hedge {
   /** Whether the request was written, and so may have run. */
   sent = false;
-  done = false;
+  /** Whether it was canceled or has ended unsent, so that another hedge may take its place. */
+  withdrawn = false;
   readonly #connection: Connection;
   readonly #silent: Link;
   readonly #encode: (u: string, link: Link) => Encoded;
@@ -40,7 +41,6 @@ export class Hedge {
     // arrives with the recovery, so its hedge is ahead. That does harm only beside a large transfer.
     const transferAt = silent.received() + largeTransfer;
     void recovery.then(() => this.#cancelIf(() => age >= arrivedAge || silent.received() >= transferAt));
-    void this.outcome.then(() => (this.done = true));
   }
 
   /** Resolves to undefined if the attempt fails. */
@@ -55,6 +55,7 @@ export class Hedge {
   }
 
   cancel(): void {
+    this.withdrawn = true;
     this.#cancel?.();
     this.#outcome.resolve(undefined);
   }
@@ -79,6 +80,7 @@ export class Hedge {
     const { retryBudget } = this.#connection;
     const data = link.writable ? this.#tryEncode(u, link) : undefined;
     if (data === undefined || !(retryBudget.silences.isIsolated(this.#silent) || retryBudget.withdraw())) {
+      this.withdrawn = true;
       this.#outcome.resolve(undefined);
       return;
     }

@@ -104,6 +104,16 @@ const scenarios = {
     assert.deepEqual([await call, second.values], ["second", []]);
   },
 
+  async "a failed hedge is not repeated"(t) {
+    const { call, first, request, second, hedge } = await hedged(t, { age: 6000 });
+    second.fail(hedge, 1003, { executed: "yes", command: "f" });
+    await second.sync();
+    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    await sleep(500); // the link goes silent again
+    first.fail(request, 1003, { executed: "yes", command: "f" });
+    assert.deepEqual([await outcome(call), second.values], [[1003, "yes"], []]);
+  },
+
   async "a large transfer ends that hedge"(t) {
     const { call, first, request, second } = await hedged(t, { age: 6000 });
     first.silent = false;

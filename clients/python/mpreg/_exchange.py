@@ -227,8 +227,8 @@ class Exchange:
 
         def start_hedge(first: Pending, recovery: asyncio.Future[None]) -> None:
             nonlocal hedge
-            if hedge is not None and not hedge.done():
-                return
+            if hedge is not None and not hedge.cancelled() and (self._hedge_sent or not hedge.done()):
+                return  # only a hedge that was canceled or has ended unsent is replaced
             self._hedge_sent = False
             hedge = task = loop.create_task(self._hedge(connection, first, source, policy, recovery))
             # A hedge that is behind its first attempt only takes capacity from it. But a request that was sent into the
@@ -255,7 +255,12 @@ class Exchange:
                 hedge.cancel()
 
     async def _hedge(
-        self, silent: Connection, first: Pending, source: Pool | Pinned, policy: RetryPolicy, recovery: asyncio.Future[None]
+        self,
+        silent: Connection,
+        first: Pending,
+        source: Pool | Pinned,
+        policy: RetryPolicy,
+        recovery: asyncio.Future[None],
     ) -> Message | None:
         """Returns the response to a second attempt, or None if it has failed or was not made."""
         try:

@@ -95,6 +95,16 @@ class HedgeTest(AsyncCase):
         self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
         self.assertEqual(len(second.node.received()), 1)
 
+    async def test_failed_hedge_is_not_repeated(self):
+        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+        call, (first, request), (second, hedge) = await self.hedged()
+        second.fail(hedge, mpreg.INTERNAL, executed="yes", command="f")
+        first.respond({"u": "of an earlier call"}, {})
+        await asyncio.sleep(0.5)  # the connection goes silent again
+        first.fail(request, mpreg.INTERNAL, executed="yes", command="f")
+        await self.fails(call, mpreg.INTERNAL, "yes")
+        self.assertEqual(len(second.node.received()), 1)
+
     async def test_large_transfer_ends_that_hedge(self):
         self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
         call, (first, request), (second, _) = await self.hedged()
