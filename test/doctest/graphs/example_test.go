@@ -32,7 +32,8 @@ func serve() (server *mpreg.Server, client *mpreg.Client, stop func()) {
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(ctx) }()
 	check(server.Ready(ctx))
-	return server, server.Client(), func() {
+	client = server.Client()
+	return server, client, func() {
 		cancel()
 		check(<-served)
 	}
