@@ -111,6 +111,9 @@ func startLimited(t *testing.T) *limitedNode {
 }
 
 func limitedCommand(t *testing.T, mib int, args ...string) *exec.Cmd {
+	if testkit.Race() {
+		t.Skip("the race detector's own memory does not fit the limit; the stages long and stress run this test without it")
+	}
 	return exec.CommandContext(t.Context(), "prlimit", append([]string{fmt.Sprint("--data=", int64(mib)<<20), os.Args[0]}, args...)...)
 }
 

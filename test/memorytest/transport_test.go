@@ -35,10 +35,12 @@ func connectBinary(ctx context.Context, n *network) (caller, error) {
 		<-ctx.Done()
 		_ = c.Close()
 	})
+	connecting, cancel := context.WithTimeout(ctx, time.Minute) // the client would redial a crashed node forever
+	defer cancel()
 	return func(_ int, function string, argument []byte) {
 		_, err := c.Call(ctx, function, codec.Raw(codec.JSON{}, argument))
 		n.report(err)
-	}, c.Ready(ctx)
+	}, c.Ready(connecting)
 }
 
 func connectJSON(ctx context.Context, n *network) (caller, error) {
