@@ -212,6 +212,8 @@ func TestFunctionsErrorAfterASilence(t *testing.T) {
 				}
 				return errors.Join(workFor(ctx, lead+backoff+test.after), err)
 			})
+			r.cluster.Node(0).Server().MustRegister("other", workFor)
+			go func() { _, _ = r.client.Call(t.Context(), "other", time.Hour) }() // keeps the first connection open
 			done := r.start(t)
 			testkit.Pass(lead)
 			r.hold(backoff, backoff)
