@@ -2,13 +2,13 @@ package releasetest_test
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -25,8 +25,26 @@ type process struct {
 	cmd    *exec.Cmd
 	in     io.WriteCloser
 	lines  *bufio.Reader
-	errors bytes.Buffer // read when it has ended
+	errors sharedText
 	ended  bool
+}
+
+// sharedText is output that a test can read while a process writes it.
+type sharedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (s *sharedText) Write(p []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.Write(p)
+}
+
+func (s *sharedText) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
 }
 
 // start runs a program in a directory of its own. Its configuration is the file .env
