@@ -10,7 +10,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/gorilla/websocket"
 
@@ -25,8 +27,9 @@ type browser struct {
 	last    int
 }
 
-// openBrowser starts a browser that runs until the test ends. It finds no host but this one.
-func openBrowser(t *testing.T) *browser {
+// startBrowser starts a browser that runs until the test ends, and returns its debugging URL. It finds no host but this one.
+// If it does not come up, startBrowser logs its output and returns "".
+func startBrowser(t *testing.T) string {
 	t.Helper()
 	program := testkit.Browser(t)
 	dir := t.TempDir()
@@ -35,20 +38,36 @@ func openBrowser(t *testing.T) *browser {
 		"--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync", "--hide-scrollbars",
 		"--ignore-certificate-errors", // the browser does not know the tests' CA
 		"--host-resolver-rules=MAP node.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--remote-debugging-port=0", "--user-data-dir="+dir, "about:blank")
-	cmd.Stderr = io.Discard // through a pipe, so that Wait waits for all processes of the browser
+	var output bytes.Buffer
+	cmd.Stderr = &output // through a pipe, so that Wait waits for all processes of the browser
 	testkit.Must(t, cmd.Start())
-	t.Cleanup(func() {
+	stop := sync.OnceValue(func() error {
 		leave()
-		_ = cmd.Wait()
+		return cmd.Wait()
 	})
-	var port, path string
-	testkit.Eventually(t, "the browser listens", func() bool {
+	t.Cleanup(func() { _ = stop() })
+	for deadline := time.Now().Add(testkit.Patience); time.Now().Before(deadline); testkit.Delay(10 * time.Millisecond) {
 		text, _ := os.ReadFile(filepath.Join(dir, "DevToolsActivePort"))
-		var whole bool
-		port, path, whole = strings.Cut(strings.TrimSpace(string(text)), "\n")
-		return whole
-	})
-	link, _, err := websocket.DefaultDialer.DialContext(t.Context(), "ws://127.0.0.1:"+port+path, nil)
+		if port, path, whole := strings.Cut(strings.TrimSpace(string(text)), "\n"); whole {
+			return "ws://127.0.0.1:" + port + path
+		}
+	}
+	err := stop()
+	t.Logf("the browser has not opened its debugging port: %v\n%s", err, &output)
+	return ""
+}
+
+// openBrowser starts a browser and opens a tab.
+func openBrowser(t *testing.T) *browser {
+	t.Helper()
+	url := startBrowser(t)
+	if url == "" { // Chromium's own start can fail on a busy machine, before it has loaded any page
+		url = startBrowser(t)
+	}
+	if url == "" {
+		t.Fatal("the browser does not start")
+	}
+	link, _, err := websocket.DefaultDialer.DialContext(t.Context(), url, nil)
 	testkit.Must(t, err)
 	t.Cleanup(func() { _ = link.Close() })
 	b := &browser{t: t, link: link}
