@@ -67,7 +67,9 @@ func (s *scenario) island() {
 	n := len(w.hosts)
 	a, b := s.cutOff(func(h int) bool { return h == 1 || h == n/2 || h == n-2 })
 	s.settle(b, false, time.Minute, 50*ms, "the many beside an island")
-	s.metrics.island = s.settle(a, false, 2*time.Minute, 100*ms, "an island of three")
+	// Each of the three monitors only a few nodes at a time, so together they declare about two a second dead.
+	limit := max(2*time.Minute, time.Duration(n)*750*ms)
+	s.metrics.island = s.settle(a, false, limit, 100*ms, "an island of three")
 	w.run(20 * sec)
 	w.net.setCut(nil)
 	s.metrics.joins = s.settle(w.live(), true, time.Minute, 20*ms, "a healed island")
