@@ -28,13 +28,23 @@ type Repetition struct {
 
 // Run runs the versions in turn, until they no longer have an unlisted difference, or for maxRuns times. A crash of the
 // working tree makes it use all of those runs. If it gives up, it returns only the listed differences.
+//
+// A listed difference stays even if later runs blur it. Those runs are made for other differences, and one unusual figure
+// in them would make its entry look unused.
 func (r Repetition) Run() ([]Difference, error) {
 	var released, current tally
+	var listed []Difference
 	for runs := 1; ; runs++ {
 		released.add(r.Released())
 		current.add(r.Current())
 		differences := r.differences(released, current)
 		_, unknown := r.Listed.Match(differences)
+		for _, earlier := range listed {
+			if !slices.ContainsFunc(differences, func(d Difference) bool { return d.Input == earlier.Input }) {
+				differences = append(differences, earlier)
+			}
+		}
+		listed = slices.DeleteFunc(slices.Clone(differences), func(d Difference) bool { return slices.Contains(unknown, d) })
 		isSettled := len(unknown) == 0 && current.crashes == 0 && len(released.ended) > 0
 		switch {
 		case released.crashes == maxRuns && current.crashes == maxRuns:
@@ -42,7 +52,7 @@ func (r Repetition) Run() ([]Difference, error) {
 		case isSettled || runs == maxRuns:
 			return differences, nil
 		case r.GiveUp():
-			return slices.DeleteFunc(differences, func(d Difference) bool { return slices.Contains(unknown, d) }), nil
+			return listed, nil
 		}
 	}
 }

@@ -36,6 +36,7 @@ func TestRepetition(t *testing.T) {
 		{name: "noise", released: "10 20 30", current: "28", runs: 3},
 		{name: "regression", released: "0", current: "1", runs: 12, want: "route=put: 0, 1;"},
 		{name: "listed", released: "12.5", current: "intact", runs: 1, want: "route=put: 12.5, intact;"},
+		{name: "listed at first", released: "12.5", current: "crash intact" + strings.Repeat(" 12.5", 10), runs: 12, want: "route=put: 12.5, intact;"},
 		{name: "unconfirmed", released: "0", current: "1", giveUp: true, runs: 1},
 		{name: "crash of the release", released: "crash 0", current: "1", runs: 12, want: "route=put: 0, 1;"},
 		{name: "rare crashes", released: "0", current: "crash 0 0 0 0 0", runs: 12},
