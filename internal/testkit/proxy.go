@@ -16,6 +16,7 @@ type Proxy struct {
 	listener net.Listener
 	target   atomic.Pointer[string]
 	frozen   atomic.Bool
+	resumed  atomic.Pointer[context.Context] // done unless the proxy is paused
 	running  sync.WaitGroup
 
 	mu     sync.Mutex
@@ -51,6 +52,13 @@ func (p *Proxy) Redirect(url string) {
 
 // Freeze discards all data from now on and keeps connections open, like a node that is suspended.
 func (p *Proxy) Freeze() { p.frozen.Store(true) }
+
+// Pause holds back all data until resume is called, like a network with a short outage. Call resume before Close.
+func (p *Proxy) Pause() (resume func()) {
+	resumed, resume := context.WithCancel(context.Background())
+	p.resumed.Store(&resumed)
+	return resume
+}
 
 // Reset aborts all current connections with a TCP reset, and returns their number.
 func (p *Proxy) Reset() int {
@@ -103,6 +111,9 @@ func (p *Proxy) forward(to, from net.Conn) {
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buffer)
+		if resumed := p.resumed.Load(); resumed != nil {
+			<-(*resumed).Done()
+		}
 		if !p.frozen.Load() {
 			_, _ = to.Write(buffer[:n]) // the other direction notices a broken connection
 		}

@@ -126,17 +126,24 @@ func leavesCrashedNode(c *cell) {
 	}
 }
 
-func leavesSilentNode(c *cell) {
+// connectThroughProxy gives the cell a new cluster, and a client that reaches the entry node through a proxy and knows the
+// executing node too. Close the proxy first, or closing the client would wait for the entry node.
+func (c *cell) connectThroughProxy() *testkit.Proxy {
 	c.ownCluster(mpreg.Config{})
 	spare := c.executingNode()
 	e := c.endpoint(callerToken)
 	proxy := testkit.NewProxy(c, e.urls[0])
-	defer proxy.Close() // or closing the client would wait for the node
 	e.urls = []string{proxy.URL, spare.URL()}
 	spare.network.refusesAccepts.Store(true) // or a slow machine could connect to it first
+	defer spare.network.refusesAccepts.Store(false)
 	c.connect(e)
 	c.wantUsable()
-	spare.network.refusesAccepts.Store(false)
+	return proxy
+}
+
+func leavesSilentNode(c *cell) {
+	proxy := c.connectThroughProxy()
+	defer proxy.Close()
 	p := c.newProbe()
 	r := call("block", p.key)
 	r.idempotent = true
@@ -150,4 +157,47 @@ func leavesSilentNode(c *cell) {
 	}
 	p.release()
 	c.wantResult(c.await(req), "done")
+}
+
+// recoversFromSilence has two idempotent calls. The first attempt of the older one is ahead of its hedge. The newer one is sent
+// into the silence, so its hedge is ahead. A stall of the machine can change either, so the scenario may be repeated.
+func recoversFromSilence(c *cell) {
+	c.untilMoved(func() bool {
+		proxy := c.connectThroughProxy()
+		defer proxy.Close()
+		older, newer := c.newProbe(), c.newProbe()
+		defer older.release()
+		defer newer.release()
+		olderCall, newerCall := call("block", older.key), call("block", newer.key)
+		olderCall.idempotent, newerCall.idempotent = true, true
+
+		olderRequest, olderFirst := c.startRunning(olderCall, older)
+		testkit.Delay(3 * time.Second)
+		resume := proxy.Pause()
+		defer resume()
+		newerRequest := c.start(newerCall)
+		olderHedge, early := c.awaitRun(olderRequest, older)
+		if early != nil {
+			c.Fatalf("the older call was not sent to the other node: %v", early)
+		}
+		newerHedge, early := c.awaitRun(newerRequest, newer)
+		if early != nil {
+			c.Fatalf("the newer call was not sent to the other node: %v", early)
+		}
+
+		resume()
+		testkit.Eventually(c, "an attempt of the older call has ended", func() bool {
+			return olderHedge.ctx.Err() != nil || olderFirst.ctx.Err() != nil
+		})
+		c.wantUsable() // so that any cancellation of the newer hedge has arrived
+		if olderFirst.ctx.Err() != nil || newerHedge.ctx.Err() != nil {
+			c.Log("an attempt that was ahead has been canceled")
+			return false
+		}
+		older.release()
+		newer.release()
+		c.wantResult(c.await(olderRequest), "done")
+		c.wantResult(c.await(newerRequest), "done")
+		return true
+	})
 }

@@ -54,6 +54,7 @@ var scenarios = []scenario{
 	{"move/cut-off", leavesCutOffNode, "A call that a cut-off node cannot run succeeds through another URL."},
 	{"move/crashed", leavesCrashedNode, "Idempotent calls survive the crash of their coordinator, however many they are."},
 	{"move/silent", leavesSilentNode, "An idempotent call is also sent to another node if its node stops responding."},
+	{"move/recovered", recoversFromSilence, "If that node responds again, a second attempt is canceled only if it is behind the first."},
 	{"move/pausing", leavesPausingNode, "A client leaves a node that keeps pausing, and keeps its running calls."},
 	{"move/spread", spreadsAfterJoin, "After a node has joined, clients spread over their URLs without losing a call."},
 	{"drain/failover", drainFailover, "A client moves to its next URL and keeps its running calls."},
@@ -257,7 +258,7 @@ var exclusions = []exclusion{
 		[]string{"go-cbor", "client-for", stubsCaller, "cli", "python", "python-blocking", "javascript", remote, worker, pythonWorker, javascriptWorker, secured},
 		"The request is expensive, so it runs once per decoder: frames, JSON and HTTP.",
 	},
-	{[]string{"move/crashed", "move/silent", "move/pausing", "move/spread"}, []string{"cli"}, "The caller connects again for each request."},
+	{[]string{"move/crashed", "move/silent", "move/recovered", "move/pausing", "move/spread"}, []string{"cli"}, "The caller connects again for each request."},
 	{[]string{"membership/isolated"}, []string{remote}, "The executor is a peer of the coordinator."},
 	{[]string{"membership/outage", "membership/outsider"}, []string{worker, pythonWorker, javascriptWorker}, "The function has no executor."},
 	{
