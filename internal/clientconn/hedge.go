@@ -19,9 +19,10 @@ import (
 // No error ends the other attempt, not even a function's own. The function may have failed because of the pause, or
 // because the other attempt holds a lock.
 //
-// When the link recovers, a hedge that is behind its first attempt is canceled, because it would only take capacity from
-// that. But a request that was sent into the silence arrives only with the recovery, so its hedge is ahead. That hedge is
-// canceled only if the link carries a large transfer, with which it would compete for bandwidth.
+// When the link recovers, a hedge is canceled in two cases: its first attempt is certainly ahead, so that the hedge only takes
+// capacity, or the link has no bandwidth to share. Any other hedge may still be the one that meets the deadline.
+//
+// Hedges are not paid from the retry budget, because all calls must survive a link that stays silent.
 
 const (
 	// maxHedgeBytes limits the size of a hedged request. A node of release 7187a29 or earlier is silent during a slow upload,
@@ -34,9 +35,8 @@ const (
 	// recoveryGrace is how long hedges outlast a recovery, so that they can replace the first attempts that fail on resuming.
 	recoveryGrace = 500 * time.Millisecond
 
-	// arrivedAge is the age from which a hedged request was certainly sent before the silence, which lasts at most 6 s until
-	// requests are hedged.
-	arrivedAge = 6500 * time.Millisecond
+	// maxSilence is the longest that a link is silent before its requests are hedged.
+	maxSilence = 6 * time.Second
 )
 
 // attempt makes one attempt to execute a request on cl. It only tags a request that may be hedged, so that a link that works
@@ -77,12 +77,11 @@ type silence struct {
 
 // lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
 // may have failed. So it takes a pong, or a transfer behind which the pong may be waiting.
-func (s *silence) lasts() bool { return s.link.Link.Replies() == s.replies && !s.hasTransfer() }
-
-// hasTransfer reports whether the link has received much since the silence began.
-func (s *silence) hasTransfer() bool {
-	return s.link.Link.BytesReceived()-s.received >= link.LargeMessage
+func (s *silence) lasts() bool {
+	return !s.hasReply() && s.link.Link.BytesReceived()-s.received < link.LargeMessage
 }
+
+func (s *silence) hasReply() bool { return s.link.Link.Replies() != s.replies }
 
 // outlasts waits for d, and reports whether the link is still open and silent.
 func (s *silence) outlasts(d time.Duration) bool {
@@ -104,8 +103,12 @@ func (s *silence) hedge() {
 			return
 		}
 		ctx, cancel := context.WithCancel(rt.ctx)
-		h := &hedge{request: *rt.Request, isBehind: time.Since(rt.sentAt) >= arrivedAge, cancel: cancel, done: make(chan struct{})}
-		h.mayHaveRun = rt.hedge != nil && rt.hedge.mayHaveRun
+		h := &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
+		if rt.hedge == nil {
+			h.behindUntil = time.Now().Add(time.Since(rt.sentAt) - maxSilence)
+		} else { // after an earlier silence, the age of a request says nothing about its progress
+			h.mayHaveRun = rt.hedge.mayHaveRun
+		}
 		rt.hedge = h
 		hedges = append(hedges, h)
 		go h.run(ctx, s, id) // outcome waits for it
@@ -118,15 +121,23 @@ func (s *silence) hedge() {
 
 // cancelUnneeded watches the hedges of a recovered link until they are done. If the link ends, they all continue.
 func (s *silence) cancelUnneeded(hedges []*hedge) {
+	received, wasBusy := s.received, true
 	for len(hedges) > 0 {
 		select {
 		case <-s.link.ended:
 			return
 		case <-time.After(recoveryGrace):
 		}
+		// A link with spare bandwidth is rarely in the middle of a message, however much it receives.
+		total := s.link.Link.BytesReceived()
+		isBusy := s.link.Link.IsMidMessage() && total != received
+		isSaturated := isBusy && wasBusy
+		received, wasBusy = total, isBusy
+
 		hedges = slices.DeleteFunc(hedges, func(h *hedge) bool { return isClosed(h.done) })
 		for _, h := range hedges {
-			if !h.sent.Load() || !h.firstFailed.Load() && (h.isBehind || s.hasTransfer()) {
+			isBehind := s.hasReply() && time.Now().Before(h.behindUntil)
+			if !h.sent.Load() || !h.firstFailed.Load() && (isBehind || isSaturated) {
 				h.cancel()
 			}
 		}
@@ -135,10 +146,12 @@ func (s *silence) cancelUnneeded(hedges []*hedge) {
 
 // A hedge is the second attempt of a request whose link has gone silent.
 type hedge struct {
-	request  wire.Request // a copy, because sending sets the timeout
-	isBehind bool         // the first attempt had arrived before the silence
-	cancel   context.CancelFunc
-	done     chan struct{}
+	request wire.Request // a copy, because sending sets the timeout
+	// behindUntil is when the hedge has run for as long as the first attempt had before the silence. That attempt may have
+	// been paused since, so it is certainly ahead only until then.
+	behindUntil time.Time
+	cancel      context.CancelFunc
+	done        chan struct{}
 
 	sent, firstFailed atomic.Bool
 
@@ -151,8 +164,7 @@ type hedge struct {
 // isWithdrawn reports whether h was canceled or has ended unsent, so that another hedge may take its place.
 func (h *hedge) isWithdrawn() bool { return isClosed(h.done) && (h.canceled || !h.sent.Load()) }
 
-// run sends the request on the next link, unless it is too large or the retry budget forbids that. A success ends the first
-// attempt, whose ID is first.
+// run sends the request on the next link, unless it is too large. A success ends the first attempt, whose ID is first.
 func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 	defer close(h.done)
 	size := 0
@@ -162,9 +174,8 @@ func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 	if size > maxHedgeBytes {
 		return
 	}
-	c := s.link.conn
-	next, err := c.getLink(ctx, true)
-	if err != nil || !s.lasts() || !c.silences.isIsolated(s.link.url, &s.link.silence) && !c.retries.Withdraw() {
+	next, err := s.link.conn.getLink(ctx, true)
+	if err != nil || !s.lasts() {
 		return
 	}
 	h.sent.Store(true)

@@ -21,18 +21,18 @@ type losses struct {
 // A lossVerdict is the decision about one link. It is guarded by losses.mu.
 type lossVerdict struct{ decided, isolated bool }
 
-// isIsolated reports whether a lost link is the first such link to its URL in a while. verdict belongs to the link.
-func (l *losses) isIsolated(url string, verdict *lossVerdict) bool {
+// isIsolated reports whether cl, which has been lost, is the first such link to its URL in a while.
+func (l *losses) isIsolated(cl *clientLink) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !verdict.decided {
+	if !cl.loss.decided {
 		if l.latest == nil {
 			l.latest = make(map[string]time.Time)
 		}
 		maps.DeleteFunc(l.latest, func(_ string, at time.Time) bool { return time.Since(at) > crashLoopPeriod })
-		_, repeated := l.latest[url]
-		*verdict = lossVerdict{decided: true, isolated: !repeated}
-		l.latest[url] = time.Now()
+		_, repeated := l.latest[cl.url]
+		cl.loss = lossVerdict{decided: true, isolated: !repeated}
+		l.latest[cl.url] = time.Now()
 	}
-	return verdict.isolated
+	return cl.loss.isolated
 }

@@ -26,6 +26,7 @@ type holdingDialer struct {
 type holdingConn struct {
 	net.Conn
 	readsFrom, writesFrom atomic.Int64 // Unix times in ns
+	bytesPerSecond        atomic.Int64 // of reads; 0 means no limit
 	closed                chan struct{}
 	once                  sync.Once
 }
@@ -58,8 +59,16 @@ func (c *holdingConn) waitUntil(at *atomic.Int64) {
 }
 
 func (c *holdingConn) Read(p []byte) (int, error) {
+	const packet = 1500
+	rate := c.bytesPerSecond.Load()
+	if rate > 0 {
+		p = p[:min(len(p), packet)]
+	}
 	n, err := c.Conn.Read(p)
 	c.waitUntil(&c.readsFrom)
+	if rate > 0 {
+		testkit.Delay(time.Duration(n) * time.Second / time.Duration(rate))
+	}
 	return n, err
 }
 
@@ -102,30 +111,41 @@ func (r *recoveryRig) start(t *testing.T, args ...any) <-chan testkit.Outcome[mp
 // backoff is how long TCP keeps a connection quiet after an outage of about 4 s.
 const backoff = 6400 * time.Millisecond
 
-// lead is how long before a silence a call must begin, so that its client knows that it has arrived.
-const lead = 2500 * time.Millisecond
+// lead is how long before a silence of backoff a call must begin, so that its client knows that it is ahead of a hedge.
+const lead = 4 * time.Second
 
-func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
+func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
+	const recent, slow = 100 * time.Millisecond, 250_000
 	for name, test := range map[string]struct {
-		lead   time.Duration
-		writes time.Duration // for which they are held
-		result int           // bytes of another call, whose response arrives when the reads resume
-		want   int32
+		lead, silence  time.Duration
+		oneWay         bool // the writes stay held
+		items, size    int  // of a stream that begins during the silence, with 20 items per second
+		bytesPerSecond int64
+		want           int32 // attempts that continue
 	}{
-		"pong":                      {lead: lead, writes: backoff, want: 1},
-		"transfer before the pong":  {lead: lead, writes: time.Minute, result: 100_000, want: 1},
-		"only a late response":      {lead: lead, writes: time.Minute, result: 10, want: 2},
-		"a recent call":             {lead: 100 * time.Millisecond, writes: backoff, want: 2},
-		"a recent call, a transfer": {lead: 100 * time.Millisecond, writes: backoff, result: 100_000, want: 1},
+		"an old call":                     {lead: lead, silence: backoff, want: 1},
+		"an old call, a longer pause":     {lead: lead, silence: 9 * time.Second, want: 2},
+		"a much older call, that pause":   {lead: 2 * lead, silence: 9 * time.Second, want: 1},
+		"an old call, one way":            {lead: lead, silence: backoff, oneWay: true, items: 1, size: 10, want: 2},
+		"an old call, one way, much data": {lead: lead, silence: backoff, oneWay: true, items: 1, size: 100_000, want: 2},
+		"a recent call":                   {lead: recent, silence: backoff, want: 2},
+		"a fast link, a large value":      {lead: recent, silence: backoff, items: 1, size: 3_000_000, want: 2},
+		"a fast link, a feed":             {lead: recent, silence: backoff, items: 200, size: 30_000, want: 2},
+		"a slow link, a light feed":       {lead: recent, silence: backoff, items: 200, size: 500, bytesPerSecond: slow, want: 2},
+		"a slow link, a large value":      {lead: recent, silence: backoff, items: 1, size: 3_000_000, bytesPerSecond: slow, want: 1},
+		"a slow link, a heavy feed":       {lead: recent, silence: backoff, items: 200, size: 30_000, bytesPerSecond: slow, want: 1},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, test.lead+9*time.Second) })
+			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, test.lead+15*time.Second) })
 			r.cluster.Node(0).Server().MustRegister("other", func() iter.Seq2[string, error] {
 				return func(yield func(string, error) bool) {
 					testkit.Pass(test.lead + 2*time.Second)
-					yield(strings.Repeat("x", test.result), nil)
+					for i := 0; i < test.items && yield(strings.Repeat("x", test.size), nil); i++ {
+						testkit.Delay(50 * time.Millisecond)
+					}
 				}
 			})
+			r.latest.Load().bytesPerSecond.Store(test.bytesPerSecond)
 			go func() {
 				for range r.client.Stream(t.Context(), "other") { // a stream is not hedged
 					continue
@@ -133,12 +153,16 @@ func TestHedgeEndsWhenItsConnectionRecovers(t *testing.T) {
 			}()
 			done := r.start(t)
 			testkit.Pass(test.lead)
-			r.hold(backoff, test.writes)
-			testkit.Pass(backoff - 100*time.Millisecond)
+			writes := test.silence
+			if test.oneWay {
+				writes = time.Minute
+			}
+			r.hold(test.silence, writes)
+			testkit.Pass(test.silence - 100*time.Millisecond)
 			if got := r.running.Load(); got != 2 {
 				t.Fatalf("%d attempts run during the silence, want 2", got)
 			}
-			testkit.Pass(800 * time.Millisecond)
+			testkit.Pass(3 * time.Second)
 			if got := r.running.Load(); got != test.want {
 				t.Errorf("%d attempts run afterwards, want %d", got, test.want)
 			}
@@ -293,27 +317,19 @@ func TestHedgeEndsAnAttemptThatWaitsToBeSent(t *testing.T) {
 	})
 }
 
-func TestHedgesOfARepeatedSilenceUseTheRetryBudget(t *testing.T) {
-	const calls, budget = 300, 100
+func TestAllCallsSurviveARepeatedSilence(t *testing.T) {
+	const calls = 300 // more than the retry budget
 	inBubble(t, "three silences", func(t *testing.T) {
-		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 10*time.Second) })
-		for _, step := range []struct {
-			after  time.Duration
-			hedges int32
-		}{{0, calls}, {0, budget}, {time.Minute, calls}} {
-			testkit.Pass(step.after)
-			r.runs.Store(0)
+		r := newRecoveryRig(t, func(context.Context) error { return nil })
+		r.client = r.client.With(mpreg.Timeout(10 * time.Second))
+		for range 3 {
+			r.hold(time.Hour, time.Hour)
 			var pending []<-chan testkit.Outcome[mpreg.Value]
 			for range calls {
 				pending = append(pending, r.start(t))
 			}
-			testkit.Pass(100 * time.Millisecond)
-			r.hold(backoff, backoff)
 			for _, done := range pending {
 				testkit.Must(t, (<-done).Err)
-			}
-			if got := r.runs.Load() - calls; got != step.hedges {
-				t.Errorf("%d calls were hedged, want %d", got, step.hedges)
 			}
 		}
 	})
@@ -321,14 +337,14 @@ func TestHedgesOfARepeatedSilenceUseTheRetryBudget(t *testing.T) {
 
 func TestCallIsHedgedAgainIfTheRecoveryDoesNotLast(t *testing.T) {
 	inBubble(t, "silent for good", func(t *testing.T) {
-		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 10*time.Second) })
+		r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, 11500*time.Millisecond) })
 		first := r.latest.Load()
 		done := r.start(t)
 		testkit.Pass(lead)
 		first.hold(backoff, backoff)
 		testkit.Pass(backoff + 500*time.Millisecond)
 		first.hold(time.Hour, time.Hour)
-		testkit.Pass(18500 * time.Millisecond) // two probes and a run, but less than the keepalive
+		testkit.Pass(20 * time.Second) // two probes and a run, but less than the keepalive
 		if len(done) == 0 || r.runs.Load() != 3 {
 			t.Fatalf("%d calls have ended after %d runs, want one after 3", len(done), r.runs.Load())
 		}

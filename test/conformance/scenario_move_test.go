@@ -172,7 +172,7 @@ func recoversFromSilence(c *cell) {
 		olderCall.idempotent, newerCall.idempotent = true, true
 
 		olderRequest, olderFirst := c.startRunning(olderCall, older)
-		testkit.Delay(3 * time.Second)
+		testkit.Delay(4 * time.Second)
 		resume := proxy.Pause()
 		defer resume()
 		newerRequest := c.start(newerCall)
@@ -186,12 +186,13 @@ func recoversFromSilence(c *cell) {
 		}
 
 		resume()
-		testkit.Eventually(c, "an attempt of the older call has ended", func() bool {
-			return olderHedge.ctx.Err() != nil || olderFirst.ctx.Err() != nil
+		end := time.Now().Add(5 * time.Second)
+		testkit.Eventually(c, "the older hedge has ended, or had time to", func() bool {
+			return olderHedge.ctx.Err() != nil || time.Now().After(end)
 		})
-		c.wantUsable() // so that any cancellation of the newer hedge has arrived
-		if olderFirst.ctx.Err() != nil || newerHedge.ctx.Err() != nil {
-			c.Log("an attempt that was ahead has been canceled")
+		testkit.Delay(time.Second) // the other attempts must outlast the client's next check
+		if olderHedge.ctx.Err() == nil || olderFirst.ctx.Err() != nil || newerHedge.ctx.Err() != nil {
+			c.Logf("older call: %v; its hedge: %v; newer hedge: %v", olderFirst.ctx.Err(), olderHedge.ctx.Err(), newerHedge.ctx.Err())
 			return false
 		}
 		older.release()

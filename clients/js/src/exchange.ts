@@ -8,6 +8,7 @@ import { inputStream, Upload } from "./upload.js";
 import type { CborLibrary } from "./cbor.js";
 import type { Connection } from "./connection.js";
 import type { Cancel } from "./events.js";
+import type { Silence } from "./hedge.js";
 import type { Link, Receiver } from "./link.js";
 import type { Encoded } from "./messages.js";
 import type { CallOptions, ProgressEvent } from "./options.js";
@@ -33,7 +34,7 @@ export class Exchange {
   readonly #onItem?: Receiver;
   readonly #upload?: Upload;
   readonly #attempts = new Attempts();
-  readonly #hedges: Hedge[] = []; // at most one for each attempt
+  readonly #hedges: Hedge[] = [];
   readonly #deadline: number;
   #traceparent?: string;
   #inFlight = false;
@@ -171,11 +172,15 @@ export class Exchange {
     let hedge: Hedge | undefined; // it and its promises exist only after a silence, so that other calls stay cheap
     let cancelFirst: Cancel | undefined = undefined; // #send may fail before it returns
     const sentAt = performance.now();
-    const unsubscribe = link.onSilence((recovery) => {
-      if (hedge && !hedge.withdrawn) return;
-      hedge = new Hedge(this.#connection, link, recovery, performance.now() - sentAt, (u, next) => this.#encode(u, next));
+    const startHedge = (silence?: Silence) => {
+      hedge = new Hedge(this.#connection, (u, next) => this.#encode(u, next), silence);
       this.#hedges.push(hedge);
       void hedge.outcome.then((outcome) => outcome && end(resolve, outcome));
+      return hedge;
+    };
+    const unsubscribe = link.onSilence((recovery) => {
+      // After an earlier silence, the age of a request says nothing about its progress.
+      if (!hedge || hedge.withdrawn) startHedge({ link, recovery, age: hedge ? 0 : performance.now() - sentAt });
     });
     const cancel = () => {
       unsubscribe();
@@ -187,8 +192,10 @@ export class Exchange {
       settle(value);
     };
     const responded = (response: Incoming) => {
-      if (hedge && response.error) void hedge.finish().then((outcome) => end(resolve, outcome ?? response));
-      else end(resolve, response);
+      if (!hedge || !response.error) return end(resolve, response);
+      // The recovered node may be unable to serve the call, so a canceled hedge starts again.
+      const last = hedge.withdrawn && hedge.sent && fromWire(response.error).executed !== "yes" ? startHedge() : hedge;
+      void last.finish().then((outcome) => end(resolve, outcome ?? response));
     };
     cancelFirst = this.#send(link, responded, (error) => end(reject, error));
     return cancel;
@@ -319,7 +326,7 @@ export class Exchange {
     // A load balancer may send several connections in a row to nodes that are stopping.
     if (kind === "free") return !exhausted || Boolean(wait) || now < (this.#firstFailureAt ??= now) + outageGrace;
     if (exhausted || now >= this.#deadline) return false;
-    if (isNodeLoss(failure) && this.#connection.retryBudget.losses.isIsolated(link) && !this.#movedForFree) {
+    if (isNodeLoss(failure) && this.#connection.retryBudget.isIsolatedLoss(link) && !this.#movedForFree) {
       this.#movedForFree = true;
       return true;
     }

@@ -7,9 +7,16 @@ import type { Incoming } from "./protocol.js";
 
 /** The time for which a hedge outlasts a recovery, in case the first attempt fails on resuming. */
 const recoveryGrace = 500;
-/** The age from which a hedged request was certainly sent before the silence, which lasts at most 6 s until then. */
-const arrivedAge = 6500;
-const largeTransfer = 64 * 1024;
+/** The longest that a link is silent before its requests are hedged. */
+const maxSilence = 6000;
+
+/** The cause of a hedge. */
+export interface Silence {
+  link: Link;
+  recovery: Promise<void>;
+  /** The age of the first attempt, in milliseconds. */
+  age: number;
+}
 
 /**
  * The second attempt of an idempotent request whose link has gone silent. The first attempt goes on, because its node
@@ -22,25 +29,20 @@ export class Hedge {
   /** Whether it was canceled or has ended unsent, so that another hedge may take its place. */
   withdrawn = false;
   readonly #connection: Connection;
-  readonly #silent: Link;
   readonly #encode: (u: string, link: Link) => Encoded;
   readonly #outcome = new Deferred<Incoming | undefined>();
   #cancel?: Cancel;
   #firstFailed = false;
 
-  /** age is that of the first attempt, in milliseconds. */
-  constructor(connection: Connection, silent: Link, recovery: Promise<void>, age: number, encode: (u: string, link: Link) => Encoded) {
+  /** Without a silence, the hedge replaces a canceled one after the first attempt has failed. */
+  constructor(connection: Connection, encode: (u: string, link: Link) => Encoded, silence?: Silence) {
     this.#connection = connection;
-    this.#silent = silent;
     this.#encode = encode;
     const link = connection.current();
     if (link) this.#send(link);
     else if (connection.closed) this.cancel();
     else this.#cancel = connection.wait({ connected: (next) => this.#send(next), failed: () => this.cancel() }, true);
-    // A hedge that is behind its first attempt only takes capacity from it. But a request that was sent into the silence
-    // arrives with the recovery, so its hedge is ahead. That does harm only beside a large transfer.
-    const transferAt = silent.received() + largeTransfer;
-    void recovery.then(() => this.#cancelIf(() => age >= arrivedAge || silent.received() >= transferAt));
+    if (silence) this.#cancelIfUnneeded(silence);
   }
 
   /** Resolves to undefined if the attempt fails. */
@@ -60,11 +62,27 @@ export class Hedge {
     this.#outcome.resolve(undefined);
   }
 
-  /** Watches the hedge from the recovery until it is done. */
-  #cancelIf(isUnneeded: () => boolean): void {
-    if (!this.sent) return this.cancel();
-    const timer = setInterval(() => !this.#firstFailed && isUnneeded() && this.cancel(), recoveryGrace);
-    void this.outcome.then(() => clearInterval(timer));
+  /** After the recovery, cancels a hedge that only takes capacity or bandwidth. Any other may still meet the deadline. */
+  #cancelIfUnneeded({ link, recovery, age }: Silence): void {
+    // The first attempt may have been paused, so only its time before the silence counts as a lead.
+    const behindUntil = performance.now() + age - maxSilence;
+    const { roundTrips } = link;
+    let received = 0;
+    let wasBusy = true;
+    const check = () => {
+      // Only a round trip shows that the direction to the node works too.
+      const isBehind = link.roundTrips !== roundTrips && performance.now() < behindUntil;
+      // A link with spare bandwidth is rarely in the middle of a message, however much it receives.
+      const isBusy = link.midMessage && link.received() !== received;
+      if (!this.#firstFailed && (isBehind || (isBusy && wasBusy))) this.cancel();
+      received = link.received();
+      wasBusy = isBusy;
+    };
+    void recovery.then(() => {
+      if (!this.sent) return this.cancel();
+      const timer = setInterval(check, recoveryGrace);
+      void this.outcome.then(() => clearInterval(timer));
+    });
   }
 
   #send(link: Link): void {
@@ -77,9 +95,8 @@ export class Hedge {
   }
 
   #write(u: string, link: Link): void {
-    const { retryBudget } = this.#connection;
     const data = link.writable ? this.#tryEncode(u, link) : undefined;
-    if (data === undefined || !(retryBudget.silences.isIsolated(this.#silent) || retryBudget.withdraw())) {
+    if (data === undefined) {
       this.withdrawn = true;
       this.#outcome.resolve(undefined);
       return;

@@ -47,6 +47,7 @@ const progressRoles = new Set(["rpc-item", "rpc-event", "pull"]); // these prece
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
 const largeUpload = 64 << 10;
+const maxControlFrame = 127; // bytes of a websocket ping, which is not a message
 
 /** One WebSocket connection to one node. */
 export class Link {
@@ -71,6 +72,8 @@ export class Link {
   #verification?: Deferred<void>;
   #holds = 0;
   #messagesReceived = 0;
+  #roundTrips = 0;
+  #receivedAtMessage = 0; // updated only after a silence
   #sentSinceReceive = 0;
   #responseOverdue = false;
   #announcedBytes?: number; // the size of the next message if it is large; undefined unless the node reports progress
@@ -159,7 +162,13 @@ export class Link {
   /** Asks for the node's status. The response proves that the node has read everything that was sent before. */
   async roundTrip(): Promise<void> {
     const { error } = await this.control("status", { role: "server", server: { what: "STATUS" } });
+    if (this.state !== "closed") this.#roundTrips++;
     if (error?.code === codes.unauthenticated) await this.credentials?.renew();
+  }
+
+  /** The number of completed calls of roundTrip. */
+  get roundTrips(): number {
+    return this.#roundTrips;
   }
 
   /**
@@ -204,6 +213,11 @@ export class Link {
   /** Increases with each byte that arrives, or with each message if the runtime hides the socket. */
   received(): number {
     return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
+  }
+
+  /** Whether a part of a message has arrived. It is valid only after a silence, and false if the runtime hides the socket. */
+  get midMessage(): boolean {
+    return this.received() - this.#receivedAtMessage > maxControlFrame;
   }
 
   /** Keeps the link open even if it is retired, until release is called. */
@@ -256,6 +270,7 @@ export class Link {
   #receive(data: string | ArrayBuffer): void {
     if (this.state === "closed") return;
     this.#messagesReceived++;
+    if (this.#recovery) this.#receivedAtMessage = this.received();
     this.#recovery?.resolve();
     this.#sentSinceReceive = 0;
     this.#responseOverdue = false;
@@ -303,6 +318,7 @@ export class Link {
     // The first bytes count, because a large message may take long to complete.
     if (!this.#recovery) this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
     this.#recovery = new Deferred();
+    this.#receivedAtMessage = this.received();
     for (const listener of this.#silenceListeners) listener(this.#recovery.promise);
   }
 

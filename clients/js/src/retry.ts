@@ -84,35 +84,29 @@ export class Attempts {
   }
 }
 
-/** The time within which a second lost or silent link to one URL suggests that its node keeps failing. */
+/** The time within which a second lost link to one URL suggests that its node keeps crashing. */
 const crashLoopPeriod = 60_000;
-
-/** The recent faults of one kind. */
-class Faults {
-  /** When a link to each URL last had the fault. */
-  readonly #latest = new Map<string, number>();
-  readonly #isolated = new WeakMap<Link, boolean>();
-
-  /**
-   * Reports whether a link's fault is the first at its URL in a while, so that its requests are resent for free. All must
-   * survive a single fault. But if a node keeps failing, resending them all would be a retry storm.
-   */
-  isIsolated(link: Link): boolean {
-    if (!this.#isolated.has(link)) {
-      const now = performance.now();
-      for (const [url, at] of this.#latest) if (now - at > crashLoopPeriod) this.#latest.delete(url);
-      this.#isolated.set(link, !this.#latest.has(link.url));
-      this.#latest.set(link.url, now);
-    }
-    return this.#isolated.get(link) === true;
-  }
-}
 
 /** Keeps retries from overwhelming a failing cluster: each call earns a tenth of a retry, up to 100 retries. */
 export class RetryBudget {
-  readonly losses = new Faults();
-  readonly silences = new Faults(); // apart from the losses, or a pause would make a later crash cost retries
   #tenths = 1000;
+  /** When a link to each URL was last lost. */
+  readonly #lostAt = new Map<string, number>();
+  readonly #isolated = new WeakMap<Link, boolean>();
+
+  /**
+   * Reports whether a lost link is the first to its URL in a while, so that its requests move for free. Moving them adds
+   * no load. But if a node keeps crashing, resending them all would be a retry storm.
+   */
+  isIsolatedLoss(link: Link): boolean {
+    if (!this.#isolated.has(link)) {
+      const now = performance.now();
+      for (const [url, at] of this.#lostAt) if (now - at > crashLoopPeriod) this.#lostAt.delete(url);
+      this.#isolated.set(link, !this.#lostAt.has(link.url));
+      this.#lostAt.set(link.url, now);
+    }
+    return this.#isolated.get(link) === true;
+  }
 
   deposit(): void {
     if (this.#tenths < 1000) this.#tenths++;

@@ -24,7 +24,7 @@ async function silenced(t) {
  * Returns a call that two nodes have received, with their ends of the links and the requests. grace replaces the 500 ms
  * for which a hedge outlasts a recovery, and age is the age of the call when it is hedged.
  */
-async function hedged(t, { grace = 1, age = 6500 } = {}) {
+async function hedged(t, { grace = 1, age = 60_000 } = {}) {
   const { cluster, first, b } = await silenced(t);
   const repeat = setInterval;
   t.mock.method(globalThis, "setInterval", (callback, delay) => repeat(callback, delay === 500 ? grace : delay));
@@ -34,7 +34,22 @@ async function hedged(t, { grace = 1, age = 6500 } = {}) {
   setImmediate(() => (now += age));
   const request = await first.next();
   const second = await b.next();
-  return { call, first, request, second, hedge: await second.next() };
+  return { call, first, request, second, hedge: await second.next(), pass: (ms) => (now += ms) };
+}
+
+/** Returns a call whose recovered node has rejected it, with the peer and the request of its third attempt. */
+async function restarted(t) {
+  const { call, first, request, second } = await hedged(t);
+  recover(first);
+  assert.equal((await second.next()).role, "cancel");
+  first.fail(request, 1001, { executed: "no", command: "f" });
+  return { call, second, again: await second.next() };
+}
+
+/** Responds to the pending probe, and to all later ones. */
+function recover(peer) {
+  peer.silent = false;
+  peer.confirm({ u: "status" });
 }
 
 const scenarios = {
@@ -88,8 +103,7 @@ const scenarios = {
 
   async "the function fails after the recovery"(t) {
     const { call, first, request, second } = await hedged(t);
-    first.silent = false;
-    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    recover(first);
     assert.equal((await second.next()).role, "cancel");
     first.fail(request, 1003, { executed: "yes", command: "f" });
     assert.deepEqual(await outcome(call), [1003, "yes"]);
@@ -114,39 +128,59 @@ const scenarios = {
     assert.deepEqual([await outcome(call), second.values], [[1003, "yes"], []]);
   },
 
-  async "a large transfer ends that hedge"(t) {
-    const { call, first, request, second } = await hedged(t, { age: 6000 });
-    first.silent = false;
-    await first.sync();
-    await sleep(20);
-    first.ws.send(`{"role":"rpc-response",${" ".repeat(64 << 10)}`, { fin: false });
+  async "a hedge that has overtaken a paused attempt continues"(t) {
+    const { call, first, second, hedge, pass } = await hedged(t, { age: 9000 });
+    pass(4000);
+    recover(first);
+    await sleep(50);
+    second.succeed(hedge, "second");
+    assert.deepEqual([await call, second.values], ["second", []]);
+  },
+
+  async "a slow transfer ends any hedge"(t) {
+    const { call, first, request, second } = await hedged(t, { age: 6000, grace: 20 });
+    first.ws.send(`{"role":"rpc-response",${" ".repeat(1000)}`, { fin: false });
     assert.equal((await second.next()).role, "cancel");
     first.ws.send(`"u":"${request.u}","r":{"f":"first"}}`);
     assert.equal(await call, "first");
   },
 
-  async "the first bytes of a response end the hedge"(t) {
-    const { call, first, request, second } = await hedged(t);
-    first.ws.send('{"role":"rpc-response",', { fin: false });
-    assert.equal((await second.next()).role, "cancel");
-    first.ws.send(`"u":"${request.u}","r":{"f":"first"}}`);
-    assert.equal(await call, "first");
+  async "many responses do not end a hedge"(t) {
+    const { call, first, second, hedge } = await hedged(t, { age: 6000, grace: 20 });
+    recover(first);
+    for (let i = 0; i < 100; i++) {
+      first.succeed({ ...hedge, u: "of an earlier call" }, "x".repeat(1000));
+      await sleep(1);
+    }
+    second.succeed(hedge, "second");
+    assert.deepEqual([await call, second.values], ["second", []]);
+  },
+
+  async "a late response without a round trip does not end a hedge"(t) {
+    const { call, first, second, hedge } = await hedged(t);
+    first.succeed({ ...hedge, u: "of an earlier call" }, "late");
+    await sleep(50);
+    second.succeed(hedge, "second");
+    assert.deepEqual([await call, second.values], ["second", []]);
   },
 
   async "a call is hedged again if the recovery does not last"(t) {
-    const { call, first, request, second } = await hedged(t);
-    first.succeed({ ...request, u: "of an earlier call" }, "late");
+    const { call, first, second } = await hedged(t);
+    first.confirm({ u: "status" });
     assert.equal((await second.next()).role, "cancel");
     second.succeed(await second.next(), "second");
     assert.equal(await call, "second");
   },
 
+  async "a canceled hedge restarts if the recovered node cannot serve"(t) {
+    const { call, second, again } = await restarted(t);
+    second.succeed(again, "second");
+    assert.equal(await call, "second");
+  },
+
   async "an error says that the canceled hedge may have run"(t) {
-    const { call, first, request, second } = await hedged(t);
-    first.silent = false;
-    first.succeed({ ...request, u: "of an earlier call" }, "late");
-    assert.equal((await second.next()).role, "cancel");
-    first.fail(request, 1001, { executed: "no", command: "f" });
+    const { call, second, again } = await restarted(t);
+    second.fail(again, 1001, { executed: "no", command: "f" });
     assert.deepEqual(await outcome(call), [1001, "maybe"]);
   },
 
@@ -172,13 +206,13 @@ const scenarios = {
     assert.equal(await call, "second");
   },
 
-  async "only a repeated silence costs retries"(t) {
+  async "silences cost no retries"(t) {
     hastenKeepalive(t);
     const node = await fakeNode(t);
     let { cluster, peer } = await connected(t, [node]);
     cluster = cluster.with({ idempotent: true });
     const take = (from, count) => Promise.all(Array.from({ length: count }, () => from.next()));
-    for (const hedges of [110, 100]) {
+    for (const hedges of [110, 110]) {
       peer.silent = true;
       const calls = Promise.all(Array.from({ length: 110 }, () => cluster.call("f")));
       const requests = await take(peer, 110);
@@ -190,7 +224,7 @@ const scenarios = {
       peer = next;
     }
 
-    // The silences do not make the first crash a repeated one, although the budget is now empty.
+    // The silences do not make the first crash a repeated one.
     const call = cluster.call("f");
     await peer.next();
     peer.tcp.resetAndDestroy();

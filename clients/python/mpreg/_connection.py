@@ -15,7 +15,7 @@ from ._errors import INTERNAL, UNAVAILABLE
 from ._loops import resolve
 from ._settings import Settings
 from ._values import DecodeError, Encoded, decode, encode
-from ._websocket import Outgoing, Turn, WebSocket
+from ._websocket import Inflow, Outgoing, Turn, WebSocket
 
 if TYPE_CHECKING:
     from ._token import Login
@@ -95,7 +95,7 @@ class Connection:
         self.attach = websocket.subprotocol == CBOR_SUBPROTOCOL
         self.state = State.OPEN
         self.opened_at = time.monotonic()
-        self.isolated: dict[str, bool] = {}  # by kind of fault; see RetryPolicy.is_isolated
+        self.isolated_loss: bool | None = None  # see RetryPolicy.is_isolated_loss
         self.left_at = math.inf  # when it stopped being OPEN
         self.closed: asyncio.Future[str] = self.loop.create_future()  # the reason
         self.login: Login | None = None  # set if the token can be renewed
@@ -286,14 +286,14 @@ class Connection:
 
     async def _keep_alive(self) -> None:
         websocket, settings = self._websocket, self._settings
-        received = websocket.received
+        received = websocket.inflow.received
         silence = 0.0  # the sum of the intervals since bytes last arrived
         probes = 0  # checks in that time at which a response was expected
         while True:
             expecting = self._pending or self._missed or websocket.holding
             interval = await self._wait_for_check(idle=not expecting and 0 < silence < settings.ping_interval)
-            if websocket.received != received:
-                received, silence, probes, self._missed = websocket.received, 0.0, 0, False
+            if websocket.inflow.received != received:
+                received, silence, probes, self._missed = websocket.inflow.received, 0.0, 0, False
                 continue
             websocket.release_buffer()
             # An idle interval must not use up the time that the node has to respond to the first ping.
@@ -311,9 +311,9 @@ class Connection:
                 self._report_silence()
 
     @property
-    def received(self) -> int:
-        """The number of bytes that have arrived."""
-        return self._websocket.received
+    def inflow(self) -> Inflow:
+        """What has arrived so far."""
+        return self._websocket.inflow
 
     def _report_silence(self) -> None:
         if self._websocket.next_read is not None and not self._websocket.next_read.done():

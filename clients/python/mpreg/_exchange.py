@@ -8,7 +8,7 @@ import math
 import random
 import time
 from collections.abc import Callable
-from typing import Any, Literal
+from typing import Any
 
 from ._connection import Connection, Message, Pending, SilenceHandler, State
 from ._errors import (
@@ -31,10 +31,9 @@ from ._values import Encoded, encode, encode_request
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
-CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost or silent connection suggests that its node keeps failing
+CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection suggests that its node keeps crashing
 RECOVERY_GRACE = 0.5  # seconds for which a hedge outlasts a recovery, in case the first attempt fails on resuming
-ARRIVED_AGE = 6.5  # seconds from which a hedged request was certainly sent before the silence, which lasts at most 6
-LARGE_TRANSFER = 64 << 10  # bytes
+MAX_SILENCE = 6.0  # seconds for which a connection is silent, at most, before its requests are hedged
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
 DEADLINE_GRACE = 0.05
@@ -59,7 +58,7 @@ class RetryPolicy:
         self.nodes = nodes
         self.max_attempts = max(MIN_ATTEMPTS, nodes + 1)
         self._spent = 0
-        self._failed_at: dict[tuple[str, str], float] = {}  # when each kind of fault last occurred at each URL
+        self._lost_at: dict[str, float] = {}  # when a connection to each URL was last lost
 
     def deposit(self) -> None:
         """Credits the budget for a first attempt."""
@@ -73,19 +72,18 @@ class RetryPolicy:
         self._spent += self._COST
         return True
 
-    def is_isolated(self, fault: Literal["loss", "silence"], connection: Connection) -> bool:
-        """Reports whether a fault is the first of its kind at a URL in a while, so that requests are resent for free.
+    def is_isolated_loss(self, connection: Connection) -> bool:
+        """Reports whether a lost connection is the first to its URL in a while, so that its requests move for free.
 
-        All must survive a single fault. But if a node keeps failing, resending them all would be a retry storm.
+        Moving them adds no load. But if a node keeps crashing, resending them all would be a retry storm.
         """
-        if fault not in connection.isolated:
-            now, key = time.monotonic(), (fault, connection.url)
-            recent = {other: at for other, at in self._failed_at.items() if now - at <= CRASH_LOOP_PERIOD}
+        if connection.isolated_loss is None:
+            now = time.monotonic()
+            recent = {url: at for url, at in self._lost_at.items() if now - at <= CRASH_LOOP_PERIOD}
             # A client has a connection for each event loop, and a crash ends all that were open by then.
-            connection.isolated[fault] = connection.opened_at <= recent.get(key, math.inf)
-            # A silent connection has been replaced by now, and its successor must count as opened after the fault.
-            self._failed_at = {**recent, key: now if fault == "loss" else connection.left_at}
-        return connection.isolated[fault]
+            connection.isolated_loss = connection.opened_at <= recent.get(connection.url, math.inf)
+            self._lost_at = {**recent, connection.url: now}
+        return connection.isolated_loss
 
 
 class _Retry(enum.Enum):
@@ -134,7 +132,7 @@ class Exchange:
                 raise
             renewals = connection.login.renewals if connection.login else 0
             if self._may_hedge():
-                response = await self._send_hedged(connection, source, policy)
+                response = await self._send_hedged(connection, source)
             else:
                 response = await self._send(connection)
             if not response.get("error"):
@@ -215,7 +213,7 @@ class Exchange:
         """Reports whether the request may run twice at once. Two attempts cannot share a stream."""
         return self._options.idempotent and self._window is None and self._upload is None and self.on_event is None
 
-    async def _send_hedged(self, connection: Connection, source: Pool | Pinned, policy: RetryPolicy) -> Message:
+    async def _send_hedged(self, connection: Connection, source: Pool | Pinned) -> Message:
         """Makes one attempt, and a second on the next connection for as long as the first is silent.
 
         The first attempt goes on, because its node may only be paused, and may be the function's only provider.
@@ -229,54 +227,68 @@ class Exchange:
             nonlocal hedge
             if hedge is not None and not hedge.cancelled() and (self._hedge_sent or not hedge.done()):
                 return  # only a hedge that was canceled or has ended unsent is replaced
+            # The first attempt may have been paused, so only its time before the first silence counts as a lead.
+            now = time.monotonic()
+            behind_until = now + (now - sent_at - MAX_SILENCE) if hedge is None else now
+            pongs = connection.inflow.pongs
             self._hedge_sent = False
-            hedge = task = loop.create_task(self._hedge(connection, first, source, policy, recovery))
-            # A hedge that is behind its first attempt only takes capacity from it. But a request that was sent into the
-            # silence arrives with the recovery, so its hedge is ahead. That does harm only beside a large transfer.
-            is_behind = time.monotonic() - sent_at >= ARRIVED_AGE
-            transfer_at = connection.received + LARGE_TRANSFER
+            hedge = task = loop.create_task(self._hedge(connection, first, source, recovery))
 
-            def cancel_if_unneeded() -> None:
-                if not self._hedge_sent or (response is None and (is_behind or connection.received >= transfer_at)):
+            def cancel_if_unneeded(received: int, was_busy: bool) -> None:
+                """Cancels a hedge that only takes capacity or bandwidth. Any other may still meet the deadline."""
+                inflow = connection.inflow
+                # Only a pong shows that the direction to the node works too.
+                is_behind = inflow.pongs != pongs and time.monotonic() < behind_until
+                # A connection with spare bandwidth is rarely in the middle of a message, however much it receives.
+                is_busy = inflow.mid_message and inflow.received != received
+                if not self._hedge_sent or (response is None and (is_behind or (is_busy and was_busy))):
                     task.cancel()
                 elif not task.done():
-                    loop.call_later(RECOVERY_GRACE, cancel_if_unneeded)
+                    loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, inflow.received, is_busy)
 
-            recovery.add_done_callback(lambda _: loop.call_later(RECOVERY_GRACE, cancel_if_unneeded))
+            recovery.add_done_callback(lambda _: loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, 0, True))
 
         try:
             response = await self._send(connection, start_hedge)
             if hedge is None or not response.get("error"):
                 return response
             await asyncio.wait([hedge])
-            return response if hedge.cancelled() else hedge.result() or response
+            if not hedge.cancelled():
+                return hedge.result() or response
+            # The recovered node may be unable to serve the call, so a canceled hedge starts again.
+            if self._hedge_sent and from_wire(response["error"]).executed != "yes":
+                return await self._send_second(connection, source) or response
+            return response
         finally:
             if hedge is not None:
                 hedge.cancel()
 
     async def _hedge(
-        self,
-        silent: Connection,
-        first: Pending,
-        source: Pool | Pinned,
-        policy: RetryPolicy,
-        recovery: asyncio.Future[None],
+        self, silent: Connection, first: Pending, source: Pool | Pinned, recovery: asyncio.Future[None]
     ) -> Message | None:
-        """Returns the response to a second attempt, or None if it has failed or was not made."""
+        """Makes a second attempt unless the request is large, and ends the first attempt if the second succeeds."""
         try:
             if len(self._encode(first.u, silent)) > MAX_HEDGE_BYTES:  # a queued request has no size yet
                 return None
+        except Exception:  # the first attempt reports that
+            return None
+        if response := await self._send_second(silent, source, recovery):
+            silent.fail(first, CANCELED, "another node has responded")
+        return response
+
+    async def _send_second(
+        self, silent: Connection, source: Pool | Pinned, unless: asyncio.Future[None] | None = None
+    ) -> Message | None:
+        """Returns the response to an attempt on the next connection, or None if it has failed or was not made."""
+        try:
             connection = source.usable() or await source.acquire(self._deadline, False)
-            if connection is silent or recovery.done():
-                return None
-            if not (policy.is_isolated("silence", silent) or policy.withdraw()):
+            if connection is silent or (unless is not None and unless.done()):
                 return None
             self._hedge_sent = True
             response = await self._send(connection)
         except Exception:  # the request was not sent, so the first attempt decides
             return None
         if not response.get("error"):
-            silent.fail(first, CANCELED, "another node has responded")
             return response
         if not self._not_started(failure := from_wire(response["error"])):
             self._started.append(failure)
@@ -340,7 +352,7 @@ class Exchange:
             return self._options.wait or self._attempts < policy.max_attempts
         if self._attempts >= policy.max_attempts:
             return False
-        free = _is_node_loss(failure) and policy.is_isolated("loss", connection) and not self._moved_for_free
+        free = _is_node_loss(failure) and policy.is_isolated_loss(connection) and not self._moved_for_free
         self._moved_for_free |= free
         if not free and not policy.withdraw():
             failure.details["retry_budget"] = "exhausted"

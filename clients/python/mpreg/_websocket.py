@@ -81,6 +81,15 @@ class Outgoing:
         self.fragments.clear()
 
 
+class Inflow:
+    """What a websocket has received."""
+
+    def __init__(self) -> None:
+        self.received = 0  # bytes
+        self.pongs = 0
+        self.mid_message = False  # whether the latest read has completed no message
+
+
 class WebSocket(asyncio.BufferedProtocol):
     """One websocket. Its owner sets the callbacks after the handshake."""
 
@@ -104,7 +113,7 @@ class WebSocket(asyncio.BufferedProtocol):
 
         self.head = Head()  # of the response to the handshake
         self.batch_writes = False
-        self.received = 0  # bytes
+        self.inflow = Inflow()
         self.next_read: asyncio.Future[None] | None = None  # if set, it is resolved by any bytes but a close frame
         self.handshake: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # why it failed, or ""
         # It gets a message and its size in bytes, and must not keep a memoryview.
@@ -254,7 +263,9 @@ class WebSocket(asyncio.BufferedProtocol):
             if not self.is_open:
                 return
         messages = 0
+        self.inflow.mid_message = True
         for message in self._reader.feed(data):
+            self.inflow.mid_message = False
             if self._ended:
                 return
             if isinstance(message, ControlFrame):
@@ -280,9 +291,11 @@ class WebSocket(asyncio.BufferedProtocol):
         protocol.receive_data(data)
         self._write()
         for event in protocol.events_received():
-            if isinstance(event, Frame) and event.opcode is Opcode.PONG and event.data == self._awaited_pong:
-                self._awaited_pong = None
-                self._flush()
+            if isinstance(event, Frame) and event.opcode is Opcode.PONG:
+                self.inflow.pongs += 1
+                if event.data == self._awaited_pong:
+                    self._awaited_pong = None
+                    self._flush()
         if protocol.close_rcvd is not None:
             self.abort(f"closed by the node: {protocol.close_rcvd}")
         elif failed := protocol.parser_exc or getattr(protocol, "handshake_exc", None):
@@ -296,7 +309,7 @@ class WebSocket(asyncio.BufferedProtocol):
     def buffer_updated(self, nbytes: int) -> None:
         if self._ended:
             return
-        self.received += nbytes
+        self.inflow.received += nbytes
         try:
             self._receive(self._buffer[:nbytes])
         except Exception as failure:

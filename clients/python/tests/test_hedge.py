@@ -6,7 +6,7 @@ from unittest import mock
 
 import mpreg
 from mpreg import _connection, _exchange
-from tests.fakenode import PATIENCE, TEXT, AsyncCase, echo, freezing, ignore
+from tests.fakenode import PATIENCE, PONG, TEXT, AsyncCase, echo, freezing, ignore
 
 
 class HedgeTest(AsyncCase):
@@ -14,7 +14,7 @@ class HedgeTest(AsyncCase):
         super().setUp()
         self.patch(_connection, "HEDGE_DELAY", 0)
         self.patch(_exchange, "RECOVERY_GRACE", 0.001)
-        self.patch(_exchange, "ARRIVED_AGE", 0)
+        self.patch(_exchange, "MAX_SILENCE", -10 * PATIENCE)  # so that each call has a long lead
 
     def patch(self, module, name, value):
         patch = mock.patch.object(module, name, value)
@@ -87,7 +87,7 @@ class HedgeTest(AsyncCase):
         await self.fails(call, mpreg.INTERNAL, "yes")
 
     async def test_hedge_of_a_call_that_was_sent_into_the_silence_continues(self):
-        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
         call, (first, _), (second, hedge) = await self.hedged()
         first.respond({"u": "of an earlier call"}, {})
         await asyncio.sleep(0.5)  # the connection goes silent again, which must not start a third attempt
@@ -96,7 +96,7 @@ class HedgeTest(AsyncCase):
         self.assertEqual(len(second.node.received()), 1)
 
     async def test_failed_hedge_is_not_repeated(self):
-        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
         call, (first, request), (second, hedge) = await self.hedged()
         second.fail(hedge, mpreg.INTERNAL, executed="yes", command="f")
         first.respond({"u": "of an earlier call"}, {})
@@ -105,36 +105,57 @@ class HedgeTest(AsyncCase):
         await self.fails(call, mpreg.INTERNAL, "yes")
         self.assertEqual(len(second.node.received()), 1)
 
-    async def test_large_transfer_ends_that_hedge(self):
-        self.patch(_exchange, "ARRIVED_AGE", 10 * PATIENCE)
+    async def test_slow_transfer_ends_that_hedge(self):
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
+        self.patch(_exchange, "RECOVERY_GRACE", 0.05)
         call, (first, request), (second, _) = await self.hedged()
         first.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
-        await asyncio.sleep(0.05)
-        first.send_frame(0, b" " * (64 << 10), fin=False)
         await second.node.next("cancel")
         first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
         self.assertEqual(await call, "first")
 
-    async def test_first_bytes_of_a_response_end_the_hedge(self):
-        call, (first, request), (second, _) = await self.hedged()
-        first.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
-        await second.node.next("cancel")
-        first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
-        self.assertEqual(await call, "first")
+    async def test_many_responses_do_not_end_that_hedge(self):
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
+        self.patch(_exchange, "RECOVERY_GRACE", 0.05)
+        call, (first, _), (second, hedge) = await self.hedged()
+        first.node.awake.set()
+        for _ in range(100):
+            first.respond({"u": "of an earlier call"}, {"f": "x" * 1000})
+            await asyncio.sleep(0.002)
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
+
+    async def test_late_response_without_a_pong_does_not_end_the_hedge(self):
+        call, (first, _), (second, hedge) = await self.hedged()
+        first.respond({"u": "of an earlier call"}, {})
+        await asyncio.sleep(0.1)
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
 
     async def test_call_is_hedged_again_if_the_recovery_does_not_last(self):
         call, (first, _), (second, _) = await self.hedged()
-        first.respond({"u": "of an earlier call"}, {})
+        first.send_frame(PONG, b"")
         await second.node.next("cancel")
         _, again = await second.node.next()
         second.respond(again, {"f": "second"})
         self.assertEqual(await call, "second")
 
-    async def test_error_says_that_the_canceled_hedge_may_have_run(self):
+    async def restarted(self):
+        """Returns a call whose recovered node has rejected it, with the peer and the request of its third attempt."""
         call, (first, request), (second, _) = await self.hedged()
         first.node.awake.set()
         await second.node.next("cancel")
         first.fail(request, mpreg.NOT_FOUND, executed="no", command="f")
+        return call, *await second.node.next()
+
+    async def test_canceled_hedge_restarts_if_the_recovered_node_cannot_serve(self):
+        call, second, again = await self.restarted()
+        second.respond(again, {"f": "second"})
+        self.assertEqual(await call, "second")
+
+    async def test_error_says_that_the_canceled_hedge_may_have_run(self):
+        call, second, again = await self.restarted()
+        second.fail(again, mpreg.NOT_FOUND, executed="no", command="f")
         await self.fails(call, mpreg.NOT_FOUND, "maybe")
 
     async def test_error_does_not_wait_for_the_next_connection(self):
@@ -155,27 +176,27 @@ class HedgeTest(AsyncCase):
         second.respond(request, {"f": "second"})
         self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
 
-    async def test_only_a_repeated_silence_costs_retries(self):
+    async def test_silences_cost_no_retries(self):
         node = self.node(ignore)
         with mock.patch.object(_exchange.RetryPolicy, "_BUDGET", _exchange.RetryPolicy._COST):
             cluster = self.cluster(node, ping_interval=0.05, ping_timeout=10 * PATIENCE).options(idempotent=True)
-            for hedges in 3, 1:
+            for _ in range(2):
                 calls = asyncio.gather(*(cluster.call("f", i) for i in range(3)))
                 requests = [await node.next() for _ in range(3)]
                 silent, thaw = requests[0][0], threading.Event()
                 self.addCleanup(thaw.set)
                 node.on_frame = lambda peer, _, silent=silent, thaw=thaw: peer is silent and thaw.wait()
-                for _ in range(hedges):
+                for _ in range(3):
                     await node.next()
                 thaw.set()
                 for peer, request in requests:
                     echo(peer, request)
                 self.assertEqual(await calls, [0, 1, 2])
 
-            # The silences do not make the first crash a repeated one, although the budget is now empty.
+            # The silences do not make the first crash a repeated one.
             call = asyncio.create_task(cluster.call("f", 1))
             peer, request = await node.next()
-            self.assertEqual((request["cmds"][0]["args"], len(node.received())), ([1], 3 + 3 + 3 + 1 + 1))
+            self.assertEqual((request["cmds"][0]["args"], len(node.received())), ([1], 4 * 3 + 1))
             node.handler = echo
             peer.reset()
             self.assertEqual(await call, 1)
