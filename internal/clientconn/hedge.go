@@ -2,6 +2,7 @@ package clientconn
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,7 @@ import (
 // because the other attempt holds a lock.
 //
 // When the link recovers, a hedge is canceled in two cases: its first attempt is certainly ahead, so that the hedge only takes
-// capacity, or the link has no bandwidth to share. Any other hedge may still be the one that meets the deadline.
+// capacity, or its download competes with the link for bandwidth. Any other hedge may be the one that meets the deadline.
 //
 // Hedges are not paid from the retry budget, because all calls must survive a link that stays silent.
 
@@ -34,6 +35,9 @@ const (
 
 	// recoveryGrace is how long hedges outlast a recovery, so that they can replace the first attempts that fail on resuming.
 	recoveryGrace = 500 * time.Millisecond
+
+	// saturatedTime is how much of a recoveryGrace a saturated link spends in the middle of messages, at least.
+	saturatedTime = 350 * time.Millisecond
 
 	// maxSilence is the longest that a link is silent before its requests are hedged.
 	maxSilence = 6 * time.Second
@@ -97,6 +101,7 @@ func (s *silence) outlasts(d time.Duration) bool {
 func (s *silence) hedge() {
 	s.link.Link.InterruptCaller() // it would not notice that a hedge has ended its call
 	var hedges []*hedge
+	var runs []func()
 	s.link.EachTagged(func(id uint64, tag any) {
 		rt, _ := tag.(*RoundTrip)
 		if rt.hedge != nil && !rt.hedge.isWithdrawn() {
@@ -111,8 +116,12 @@ func (s *silence) hedge() {
 		}
 		rt.hedge = h
 		hedges = append(hedges, h)
-		go h.run(ctx, s, id) // outcome waits for it
+		runs = append(runs, func() { h.run(ctx, s, id) })
 	})
+	// In the order of the first attempts, both links would carry the same responses at the same time after a recovery.
+	for _, i := range rand.Perm(len(runs)) {
+		go runs[i]() // outcome waits for it
+	}
 	for silent := len(hedges) > 0; silent; {
 		silent = s.outlasts(recoveryPoll)
 	}
@@ -121,23 +130,21 @@ func (s *silence) hedge() {
 
 // cancelUnneeded watches the hedges of a recovered link until they are done. If the link ends, they all continue.
 func (s *silence) cancelUnneeded(hedges []*hedge) {
-	received, wasBusy := s.received, true
 	for len(hedges) > 0 {
+		transferTime := s.link.Link.TransferTime()
 		select {
 		case <-s.link.ended:
 			return
 		case <-time.After(recoveryGrace):
 		}
-		// A link with spare bandwidth is rarely in the middle of a message, however much it receives.
-		total := s.link.Link.BytesReceived()
-		isBusy := s.link.Link.IsMidMessage() && total != received
-		isSaturated := isBusy && wasBusy
-		received, wasBusy = total, isBusy
-
+		isSaturated := s.link.Link.TransferTime()-transferTime >= saturatedTime
 		hedges = slices.DeleteFunc(hedges, func(h *hedge) bool { return isClosed(h.done) })
 		for _, h := range hedges {
 			isBehind := s.hasReply() && time.Now().Before(h.behindUntil)
-			if !h.sent.Load() || !h.firstFailed.Load() && (isBehind || isSaturated) {
+			on := h.sentOn.Load()
+			// The second half of a download, beside a copy, takes less time than all of that copy alone.
+			competes := isSaturated && on != nil && on.Link.IsEarlyInLargeFrame()
+			if on == nil || !h.firstFailed.Load() && (isBehind || competes) {
 				h.cancel()
 			}
 		}
@@ -153,7 +160,8 @@ type hedge struct {
 	cancel      context.CancelFunc
 	done        chan struct{}
 
-	sent, firstFailed atomic.Bool
+	sentOn      atomic.Pointer[clientLink] // nil until it is sent
+	firstFailed atomic.Bool
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none
@@ -162,7 +170,7 @@ type hedge struct {
 }
 
 // isWithdrawn reports whether h was canceled or has ended unsent, so that another hedge may take its place.
-func (h *hedge) isWithdrawn() bool { return isClosed(h.done) && (h.canceled || !h.sent.Load()) }
+func (h *hedge) isWithdrawn() bool { return isClosed(h.done) && (h.canceled || h.sentOn.Load() == nil) }
 
 // run sends the request on the next link, unless it is too large. A success ends the first attempt, whose ID is first.
 func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
@@ -178,7 +186,7 @@ func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 	if err != nil || !s.lasts() {
 		return
 	}
-	h.sent.Store(true)
+	h.sentOn.Store(next)
 	if h.send(ctx, next); succeeded(h.response) {
 		s.link.Peer.Cancel(first, rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedMaybe, "another node has responded"), true)
 	}
@@ -196,7 +204,7 @@ func (h *hedge) send(ctx context.Context, cl *clientLink) {
 func (h *hedge) outcome(ctx context.Context, c *Conn, response *wire.Response, err error) (*wire.Response, error) {
 	defer h.cancel()
 	executed := succeeded(response) || failureOf(response, err).Executed == rpcerr.ExecutedYes
-	if succeeded(response) || executed && !h.sent.Load() {
+	if succeeded(response) || executed && h.sentOn.Load() == nil {
 		h.cancel()
 		<-h.done
 		return response, err

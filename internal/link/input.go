@@ -54,9 +54,10 @@ func (c *conn) receiveMore(n int) (int, error) {
 
 // receiveRest is [conn.receive] for a frame that has begun to arrive.
 func (c *conn) receiveRest(p []byte) (int, error) {
-	c.midFrame.Store(true)
-	defer c.midFrame.Store(false)
-	return c.receive(p)
+	start := c.age()
+	n, err := c.receive(p)
+	c.transferTime.Add(int64(c.age() - start))
+	return n, err
 }
 
 // readPayload reads some bytes of a frame that has at least len(p) left. Only the read loop calls it.

@@ -21,12 +21,15 @@ import (
 type holdingDialer struct {
 	cluster *mpregtest.Cluster
 	latest  atomic.Pointer[holdingConn]
+	// bytesPerSecond limits the reads of each connection, unless it is 0.
+	bytesPerSecond atomic.Int64
 }
 
 type holdingConn struct {
 	net.Conn
 	readsFrom, writesFrom atomic.Int64 // Unix times in ns
-	bytesPerSecond        atomic.Int64 // of reads; 0 means no limit
+	bytesPerSecond        *atomic.Int64
+	received              atomic.Int64
 	closed                chan struct{}
 	once                  sync.Once
 }
@@ -36,7 +39,7 @@ func (d *holdingDialer) dial(ctx context.Context, network, addr string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	c := &holdingConn{Conn: raw, closed: make(chan struct{})}
+	c := &holdingConn{Conn: raw, bytesPerSecond: &d.bytesPerSecond, closed: make(chan struct{})}
 	d.latest.Store(c)
 	return c, nil
 }
@@ -65,6 +68,7 @@ func (c *holdingConn) Read(p []byte) (int, error) {
 		p = p[:min(len(p), packet)]
 	}
 	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
 	c.waitUntil(&c.readsFrom)
 	if rate > 0 {
 		testkit.Delay(time.Duration(n) * time.Second / time.Duration(rate))
@@ -131,9 +135,7 @@ func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
 		"a recent call":                   {lead: recent, silence: backoff, want: 2},
 		"a fast link, a large value":      {lead: recent, silence: backoff, items: 1, size: 3_000_000, want: 2},
 		"a fast link, a feed":             {lead: recent, silence: backoff, items: 200, size: 30_000, want: 2},
-		"a slow link, a light feed":       {lead: recent, silence: backoff, items: 200, size: 500, bytesPerSecond: slow, want: 2},
-		"a slow link, a large value":      {lead: recent, silence: backoff, items: 1, size: 3_000_000, bytesPerSecond: slow, want: 1},
-		"a slow link, a heavy feed":       {lead: recent, silence: backoff, items: 200, size: 30_000, bytesPerSecond: slow, want: 1},
+		"a slow link, a feed":             {lead: recent, silence: backoff, items: 200, size: 30_000, bytesPerSecond: slow, want: 2},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			r := newRecoveryRig(t, func(ctx context.Context) error { return workFor(ctx, test.lead+15*time.Second) })
@@ -145,7 +147,7 @@ func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
 					}
 				}
 			})
-			r.latest.Load().bytesPerSecond.Store(test.bytesPerSecond)
+			r.bytesPerSecond.Store(test.bytesPerSecond)
 			go func() {
 				for range r.client.Stream(t.Context(), "other") { // a stream is not hedged
 					continue
@@ -169,6 +171,55 @@ func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
 			testkit.Must(t, (<-done).Err)
 		})
 	}
+}
+
+// TestHedgesDownloadAfterARecovery has a first attempt whose response begins while that of the hedge is arriving.
+func TestHedgesDownloadAfterARecovery(t *testing.T) {
+	const size = 2_000_000
+	for name, test := range map[string]struct {
+		silence  time.Duration
+		finishes bool
+	}{
+		"it has just begun":         {silence: backoff},
+		"it is more than half done": {silence: 10 * time.Second, finishes: true},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r := newRecoveryRig(t, func(context.Context) error { return nil })
+			r.cluster.Node(0).Server().MustRegister("report", func() string { return strings.Repeat("x", size) })
+			r.bytesPerSecond.Store(250_000)
+			r.hold(test.silence, test.silence)
+			_, err := r.client.Call(t.Context(), "report")
+			testkit.Must(t, err)
+			if got := r.latest.Load().received.Load(); (got >= size) != test.finishes {
+				t.Errorf("the hedge has received %d of %d bytes", got, size)
+			}
+		})
+	}
+}
+
+// TestAttemptsCarryDifferentResponses has two connections of equal speed, which together should transfer little twice.
+func TestAttemptsCarryDifferentResponses(t *testing.T) {
+	const calls, size = 100, 30_000
+	inBubble(t, "slow link", func(t *testing.T) {
+		r := newRecoveryRig(t, func(context.Context) error { return nil })
+		r.cluster.Node(0).Server().MustRegister("report", func() string { return strings.Repeat("x", size) })
+		r.bytesPerSecond.Store(250_000)
+		first := r.latest.Load()
+		first.hold(5500*time.Millisecond, 0)
+		var callers sync.WaitGroup
+		for range calls {
+			callers.Go(func() {
+				if _, err := r.client.Call(t.Context(), "report"); err != nil {
+					t.Error(err)
+				}
+			})
+			testkit.Delay(time.Millisecond)
+		}
+		callers.Wait()
+		if got := first.received.Load() + r.latest.Load().received.Load(); got > calls*size*3/2 {
+			t.Errorf("received %d bytes for results of %d", got, calls*size)
+		}
+	})
 }
 
 // TestHedgeThatIsAheadMeetsTheDeadline makes a call during a silence, so that its first attempt starts too late.

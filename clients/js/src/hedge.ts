@@ -7,6 +7,9 @@ import type { Incoming } from "./protocol.js";
 
 /** The time for which a hedge outlasts a recovery, in case the first attempt fails on resuming. */
 const recoveryGrace = 500;
+/** How much of a recoveryGrace a saturated link spends in the middle of messages, at least. */
+const saturatedTime = 350;
+const largeResponse = 64 * 1024;
 /** The longest that a link is silent before its requests are hedged. */
 const maxSilence = 6000;
 
@@ -33,6 +36,8 @@ export class Hedge {
   readonly #outcome = new Deferred<Incoming | undefined>();
   #cancel?: Cancel;
   #firstFailed = false;
+  /** Reports whether the response may have begun. Its node would send all of it despite a cancellation. */
+  #mayBeArriving = () => false;
 
   /** Without a silence, the hedge replaces a canceled one after the first attempt has failed. */
   constructor(connection: Connection, encode: (u: string, link: Link) => Encoded, silence?: Silence) {
@@ -67,19 +72,20 @@ export class Hedge {
     // The first attempt may have been paused, so only its time before the silence counts as a lead.
     const behindUntil = performance.now() + age - maxSilence;
     const { roundTrips } = link;
-    let received = 0;
-    let wasBusy = true;
+    let transferTime = 0;
+    let itemsReceived = 0;
     const check = () => {
       // Only a round trip shows that the direction to the node works too.
       const isBehind = link.roundTrips !== roundTrips && performance.now() < behindUntil;
-      // A link with spare bandwidth is rarely in the middle of a message, however much it receives.
-      const isBusy = link.midMessage && link.received() !== received;
-      if (!this.#firstFailed && (isBehind || (isBusy && wasBusy))) this.cancel();
-      received = link.received();
-      wasBusy = isBusy;
+      const isSaturated = link.transferTime - transferTime >= saturatedTime;
+      // The backlog of a stream does not suggest that the hedge's response is large.
+      const competes = isSaturated && link.itemsReceived === itemsReceived && !this.#mayBeArriving();
+      if (!this.#firstFailed && (isBehind || competes)) this.cancel();
+      ({ transferTime, itemsReceived } = link);
     };
     void recovery.then(() => {
       if (!this.sent) return this.cancel();
+      ({ transferTime, itemsReceived } = link);
       const timer = setInterval(check, recoveryGrace);
       void this.outcome.then(() => clearInterval(timer));
     });
@@ -102,6 +108,8 @@ export class Hedge {
       return;
     }
     this.sent = true;
+    const received = link.received();
+    this.#mayBeArriving = () => link.received() - received >= largeResponse;
     link.request(u, data, (response) => this.#outcome.resolve(response.error ? undefined : response));
   }
 

@@ -73,7 +73,9 @@ export class Link {
   #holds = 0;
   #messagesReceived = 0;
   #roundTrips = 0;
-  #receivedAtMessage = 0; // updated only after a silence
+  #itemsReceived = 0;
+  #transferTime = 0;
+  #waitingSince?: number; // for the rest of a message
   #sentSinceReceive = 0;
   #responseOverdue = false;
   #announcedBytes?: number; // the size of the next message if it is large; undefined unless the node reports progress
@@ -215,9 +217,17 @@ export class Link {
     return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
   }
 
-  /** Whether a part of a message has arrived. It is valid only after a silence, and false if the runtime hides the socket. */
-  get midMessage(): boolean {
-    return this.received() - this.#receivedAtMessage > maxControlFrame;
+  /**
+   * The time that the link has waited for the rest of messages since its first silence, or 0 if the runtime hides the socket.
+   * It grows almost as fast as the clock if the network is saturated, and hardly at all if that has bandwidth to spare.
+   */
+  get transferTime(): number {
+    return this.#transferTime;
+  }
+
+  /** The number of stream items that have arrived. */
+  get itemsReceived(): number {
+    return this.#itemsReceived;
   }
 
   /** Keeps the link open even if it is retired, until release is called. */
@@ -270,7 +280,7 @@ export class Link {
   #receive(data: string | ArrayBuffer): void {
     if (this.state === "closed") return;
     this.#messagesReceived++;
-    if (this.#recovery) this.#receivedAtMessage = this.received();
+    this.#waitingSince = undefined;
     this.#recovery?.resolve();
     this.#sentSinceReceive = 0;
     this.#responseOverdue = false;
@@ -289,6 +299,7 @@ export class Link {
     this.#announcedBytes &&= 0;
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
     const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
+    if (message.role === "rpc-item") this.#itemsReceived++;
     const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
     if (!receiver) {
       this.listener?.message(this, message, size);
@@ -315,11 +326,19 @@ export class Link {
 
   #reportSilence(): void {
     if (this.#bytesInTransit() > 0) return; // the link may only be slow, and a second transfer would make that worse
-    // The first bytes count, because a large message may take long to complete.
-    if (!this.#recovery) this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
+    if (!this.#recovery) {
+      this.#socket.tcp?.prependListener("data", ({ length }) => this.#noteRead(length)); // before its messages are handled
+      // The first bytes count, because a large message may take long to complete.
+      this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
+    }
     this.#recovery = new Deferred();
-    this.#receivedAtMessage = this.received();
     for (const listener of this.#silenceListeners) listener(this.#recovery.promise);
+  }
+
+  #noteRead(bytes: number): void {
+    const now = performance.now();
+    this.#transferTime += now - (this.#waitingSince ?? now);
+    this.#waitingSince = bytes > maxControlFrame ? now : undefined;
   }
 
   #bytesInTransit(): number {

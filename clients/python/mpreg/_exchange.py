@@ -28,11 +28,14 @@ from ._options import Options
 from ._pool import Pinned, Pool
 from ._upload import Upload
 from ._values import Encoded, encode, encode_request
+from ._websocket import Inflow
 from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection suggests that its node keeps crashing
 RECOVERY_GRACE = 0.5  # seconds for which a hedge outlasts a recovery, in case the first attempt fails on resuming
+SATURATED = 0.7  # the share of its time that a saturated connection spends in the middle of messages, at least
+LARGE_RESPONSE = 64 << 10  # bytes
 MAX_SILENCE = 6.0  # seconds for which a connection is silent, at most, before its requests are hedged
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
 # The node enforces the deadline too, and its error says more. This is how many seconds that error has to arrive.
@@ -110,7 +113,8 @@ class Exchange:
         self._window = window  # of a stream
         self._upload = upload
         self._input_failure: BaseException | None = None
-        self._hedge_sent = False  # whether the latest hedge has got a connection
+        # Once the latest hedge has got a connection: that one's inflow, and the bytes that it had received by then.
+        self._hedge_sent: tuple[Inflow, int] | None = None
         self._options = options
         self._deadline = math.inf if options.timeout is None else time.monotonic() + options.timeout
         self._attempt: tuple[Connection, Pending] | None = None
@@ -230,23 +234,27 @@ class Exchange:
             # The first attempt may have been paused, so only its time before the first silence counts as a lead.
             now = time.monotonic()
             behind_until = now + (now - sent_at - MAX_SILENCE) if hedge is None else now
-            pongs = connection.inflow.pongs
-            self._hedge_sent = False
+            inflow = connection.inflow
+            pongs = inflow.pongs
+            self._hedge_sent = None
             hedge = task = loop.create_task(self._hedge(connection, first, source, recovery))
 
-            def cancel_if_unneeded(received: int, was_busy: bool) -> None:
+            def check_later(_: object = None) -> None:
+                loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, inflow.transfer_time, inflow.items)
+
+            def cancel_if_unneeded(transfer_time: float, items: int) -> None:
                 """Cancels a hedge that only takes capacity or bandwidth. Any other may still meet the deadline."""
-                inflow = connection.inflow
                 # Only a pong shows that the direction to the node works too.
                 is_behind = inflow.pongs != pongs and time.monotonic() < behind_until
-                # A connection with spare bandwidth is rarely in the middle of a message, however much it receives.
-                is_busy = inflow.mid_message and inflow.received != received
-                if not self._hedge_sent or (response is None and (is_behind or (is_busy and was_busy))):
+                is_saturated = inflow.transfer_time - transfer_time >= SATURATED * RECOVERY_GRACE
+                # The backlog of a stream does not suggest that the hedge's response is large.
+                competes = is_saturated and inflow.items == items and not self._hedge_may_be_arriving()
+                if not self._hedge_sent or (response is None and (is_behind or competes)):
                     task.cancel()
                 elif not task.done():
-                    loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, inflow.received, is_busy)
+                    check_later()
 
-            recovery.add_done_callback(lambda _: loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, 0, True))
+            recovery.add_done_callback(check_later)
 
         try:
             response = await self._send(connection, start_hedge)
@@ -262,6 +270,13 @@ class Exchange:
         finally:
             if hedge is not None:
                 hedge.cancel()
+
+    def _hedge_may_be_arriving(self) -> bool:
+        """Reports whether the hedge's response may have begun. Its node would send all of it despite a cancellation."""
+        if self._hedge_sent is None:
+            return False
+        inflow, received = self._hedge_sent
+        return inflow.received - received >= LARGE_RESPONSE
 
     async def _hedge(
         self, silent: Connection, first: Pending, source: Pool | Pinned, recovery: asyncio.Future[None]
@@ -284,7 +299,7 @@ class Exchange:
             connection = source.usable() or await source.acquire(self._deadline, False)
             if connection is silent or (unless is not None and unless.done()):
                 return None
-            self._hedge_sent = True
+            self._hedge_sent = connection.inflow, connection.inflow.received
             response = await self._send(connection)
         except Exception:  # the request was not sent, so the first attempt decides
             return None

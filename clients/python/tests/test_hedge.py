@@ -105,14 +105,52 @@ class HedgeTest(AsyncCase):
         await self.fails(call, mpreg.INTERNAL, "yes")
         self.assertEqual(len(second.node.received()), 1)
 
+    async def trickle(self, peer):
+        """Sends the beginning of a response slowly, until it is canceled."""
+        peer.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
+        while True:
+            await asyncio.sleep(0.002)
+            peer.send_frame(0, b" " * 10, fin=False)
+
     async def test_slow_transfer_ends_that_hedge(self):
         self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
         self.patch(_exchange, "RECOVERY_GRACE", 0.05)
         call, (first, request), (second, _) = await self.hedged()
-        first.send_frame(TEXT, b'{"role":"rpc-response",', fin=False)
+        transfer = asyncio.create_task(self.trickle(first))
         await second.node.next("cancel")
+        transfer.cancel()
         first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
         self.assertEqual(await call, "first")
+
+    async def test_slow_transfer_spares_a_hedge_whose_response_has_begun(self):
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
+        self.patch(_exchange, "RECOVERY_GRACE", 0.05)
+        call, (first, _), (second, hedge) = await self.hedged()
+        second.send_frame(TEXT, b'{"role":"rpc-response",' + b" " * (64 << 10), fin=False)
+        transfer = asyncio.create_task(self.trickle(first))
+        await asyncio.sleep(0.2)
+        transfer.cancel()
+        second.send_frame(0, f'"u":"{hedge["u"]}","r":{{"f":"second"}}}}'.encode())
+        self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
+
+    async def test_backlog_of_a_stream_does_not_end_that_hedge(self):
+        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
+        self.patch(_exchange, "RECOVERY_GRACE", 0.1)
+        a, b = self.node(ignore), self.node(ignore)
+        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE)
+        self.addCleanup(a.awake.set)
+        reading = asyncio.ensure_future(anext(cluster.stream("feed")))
+        first, stream = await a.next()
+        a.handler = freezing
+        call = asyncio.create_task(cluster.options(idempotent=True).call("f"))
+        second, hedge = await b.next()
+        for _ in range(12):
+            first.send_frame(TEXT, b'{"role":"rpc-item",', fin=False)
+            await asyncio.sleep(0.02)
+            first.send_frame(0, f'"u":"{stream["u"]}","item":1}}'.encode())
+            await asyncio.sleep(0.001)
+        second.respond(hedge, {"f": "second"})
+        self.assertEqual([await reading, await asyncio.wait_for(call, PATIENCE)], [1, "second"])
 
     async def test_many_responses_do_not_end_that_hedge(self):
         self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
