@@ -108,6 +108,25 @@ func newRecoveryRig(t *testing.T, f func(context.Context) error) *recoveryRig {
 	return r
 }
 
+// connectOnce replaces the client with one whose dials hang after the first, until the returned function is called.
+func (r *recoveryRig) connectOnce(t *testing.T) (release func()) {
+	t.Helper()
+	var hasDialed atomic.Bool
+	released := make(chan struct{})
+	r.client = r.cluster.Client(mpreg.Idempotent(), mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if hasDialed.Swap(true) {
+			select {
+			case <-released:
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+		}
+		return r.dial(ctx, network, addr)
+	}))
+	testkit.Must(t, r.client.Ready(t.Context()))
+	return func() { close(released) }
+}
+
 func (r *recoveryRig) start(t *testing.T, args ...any) <-chan testkit.Outcome[mpreg.Value] {
 	return testkit.Later(func() (mpreg.Value, error) { return r.client.Call(t.Context(), "f", args...) })
 }
@@ -173,19 +192,27 @@ func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
 	}
 }
 
-// TestHedgesDownloadAfterARecovery has a first attempt whose response begins while that of the hedge is arriving.
+// TestHedgesDownloadAfterARecovery has a connection that recovers while the response of the hedge is arriving.
 func TestHedgesDownloadAfterARecovery(t *testing.T) {
 	const size = 2_000_000
 	for name, test := range map[string]struct {
 		silence  time.Duration
+		firstRun time.Duration
 		finishes bool
 	}{
-		"it has just begun":         {silence: backoff},
-		"it is more than half done": {silence: 10 * time.Second, finishes: true},
+		"it has just begun":            {silence: backoff},
+		"it is more than half done":    {silence: 10 * time.Second, finishes: true},
+		"the first attempt still runs": {silence: backoff, firstRun: 20 * time.Second, finishes: true},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			r := newRecoveryRig(t, func(context.Context) error { return nil })
-			r.cluster.Node(0).Server().MustRegister("report", func() string { return strings.Repeat("x", size) })
+			r.cluster.Node(0).Server().MustRegister("report", func(ctx context.Context) (string, error) {
+				var err error
+				if r.runs.Add(1) == 2 { // the first attempt reaches the node after the hedge
+					err = workFor(ctx, test.firstRun)
+				}
+				return strings.Repeat("x", size), err
+			})
 			r.bytesPerSecond.Store(250_000)
 			r.hold(test.silence, test.silence)
 			_, err := r.client.Call(t.Context(), "report")
@@ -309,15 +336,7 @@ func TestFunctionsErrorAfterASilence(t *testing.T) {
 func TestFunctionsErrorDoesNotWaitForTheNextConnection(t *testing.T) {
 	inBubble(t, "dials hang", func(t *testing.T) {
 		r := newRecoveryRig(t, func(context.Context) error { return errors.New("sold out") })
-		var hasDialed atomic.Bool
-		r.client = r.cluster.Client(mpreg.Idempotent(), mpreg.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			if hasDialed.Swap(true) {
-				<-ctx.Done()
-				return nil, ctx.Err()
-			}
-			return r.dial(ctx, network, addr)
-		}))
-		testkit.Must(t, r.client.Ready(t.Context()))
+		r.connectOnce(t)
 		r.hold(backoff, 0)
 		done := r.start(t)
 		testkit.Pass(backoff + 100*time.Millisecond)
@@ -326,6 +345,32 @@ func TestFunctionsErrorDoesNotWaitForTheNextConnection(t *testing.T) {
 		}
 		testkit.WantError(t, "the call", (<-done).Err, mpreg.Failed, mpreg.ExecutedYes)
 	})
+}
+
+func TestHedgeWithoutAConnection(t *testing.T) {
+	inBubble(t, "the deadline passes", func(t *testing.T) {
+		r := newRecoveryRig(t, func(context.Context) error { return nil })
+		r.connectOnce(t)
+		r.hold(time.Hour, time.Hour)
+		_, err := r.client.With(mpreg.Timeout(8*time.Second)).Call(t.Context(), "f")
+		testkit.WantError(t, "the call", err, mpreg.DeadlineExceeded, mpreg.ExecutedMaybe)
+	})
+	// The pong may wait behind the response, whose first 64 KiB then show the recovery.
+	for name, after := range map[string]time.Duration{"after the recovery": 400 * time.Millisecond, "later": 2 * time.Second} {
+		inBubble(t, "one opens "+name, func(t *testing.T) {
+			r := newRecoveryRig(t, func(context.Context) error { return nil })
+			r.cluster.Node(0).Server().MustRegister("report", func() string {
+				r.runs.Add(1)
+				return strings.Repeat("x", 2_000_000)
+			})
+			time.AfterFunc(backoff+after, r.connectOnce(t))
+			r.bytesPerSecond.Store(250_000)
+			r.hold(backoff, backoff)
+			if _, err := r.client.Call(t.Context(), "report"); err != nil || r.runs.Load() != 1 {
+				t.Errorf("got %v after %d runs, want a result after 1", err, r.runs.Load())
+			}
+		})
+	}
 }
 
 // TestHedgeRestartsIfTheRecoveredNodeCannotServe has a node that denies the call well after the hedge was canceled.
@@ -346,6 +391,40 @@ func TestHedgeRestartsIfTheRecoveredNodeCannotServe(t *testing.T) {
 		time.AfterFunc(lead+backoff, c.Node(0).Thaw)
 		_, err := client.Call(t.Context(), "f", 5*time.Second)
 		testkit.Must(t, err)
+	})
+}
+
+// TestCanceledHedgeCountsAsMaybeExecuted has a call whose first attempt and second hedge are both denied.
+func TestCanceledHedgeCountsAsMaybeExecuted(t *testing.T) {
+	inBubble(t, "two silences", func(t *testing.T) {
+		var hedges atomic.Int32
+		errDenied := errors.New("cannot reach the policy store")
+		denyLate := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error {
+			testkit.Pass(lead + 3*backoff)
+			return errDenied
+		})
+		allowOnce := mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error {
+			if hedges.Add(1) > 1 {
+				return errDenied
+			}
+			return nil
+		})
+		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+			return [][]mpreg.ServerOption{{denyLate}, {allowOnce}}[i]
+		}))
+		c.Node(1).Server().MustRegister("f", workFor)
+		c.WaitConverged()
+		client := c.ClientOf([]int{0, 1}, mpreg.Idempotent())
+		testkit.Must(t, client.Ready(t.Context()))
+		time.AfterFunc(lead, c.Node(0).Freeze)
+		time.AfterFunc(lead+backoff, c.Node(0).Thaw)
+		time.AfterFunc(lead+backoff+time.Second, c.Node(0).Freeze)
+		time.AfterFunc(lead+3*backoff-time.Second, c.Node(0).Thaw)
+		_, err := client.Call(t.Context(), "f", 20*time.Second)
+		testkit.WantError(t, "the call", err, mpreg.PermissionDenied, mpreg.ExecutedMaybe)
+		if got := hedges.Load(); got != 2 {
+			t.Errorf("got %d hedges, want 2", got)
+		}
 	})
 }
 

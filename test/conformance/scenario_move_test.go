@@ -142,6 +142,7 @@ func (c *cell) connectThroughProxy() *testkit.Proxy {
 }
 
 func leavesSilentNode(c *cell) {
+	testkit.Slow(c)
 	proxy := c.connectThroughProxy()
 	defer proxy.Close()
 	p := c.newProbe()
@@ -162,6 +163,7 @@ func leavesSilentNode(c *cell) {
 // recoversFromSilence has two idempotent calls. The first attempt of the older one is ahead of its hedge. The newer one is sent
 // into the silence, so its hedge is ahead. A stall of the machine can change either, so the scenario may be repeated.
 func recoversFromSilence(c *cell) {
+	testkit.Slow(c)
 	c.untilMoved(func() bool {
 		proxy := c.connectThroughProxy()
 		defer proxy.Close()
