@@ -21,7 +21,8 @@ import (
 // because the other attempt holds a lock.
 //
 // When the link recovers, a hedge is canceled in two cases: its first attempt is certainly ahead, so that the hedge only takes
-// capacity, or its download competes with the link for bandwidth. Any other hedge may be the one that meets the deadline.
+// capacity, or its download is seen to delay that of the first attempt. Any other hedge may be the one that meets the deadline. A first
+// attempt is never canceled for being slow, because the hedge has to share its link with all new calls.
 //
 // Hedges are not paid from the retry budget, because all calls must survive a link that stays silent.
 
@@ -30,14 +31,11 @@ const (
 	// which a second transfer would make twice as slow.
 	maxHedgeBytes = 64 << 10
 
-	// recoveryPoll is how often a link with hedges is checked for its recovery.
+	// recoveryPoll is how often a link with hedges is checked for its recovery, and then for the progress of their attempts.
 	recoveryPoll = 50 * time.Millisecond
 
 	// recoveryGrace is how long hedges outlast a recovery, so that they can replace the first attempts that fail on resuming.
 	recoveryGrace = 500 * time.Millisecond
-
-	// saturatedTime is how much of a recoveryGrace a saturated link spends in the middle of messages, at least.
-	saturatedTime = 350 * time.Millisecond
 
 	// maxSilence is the longest that a link is silent before its requests are hedged.
 	maxSilence = 6 * time.Second
@@ -57,6 +55,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	if rt.hedge == nil {
 		return response, err
 	}
+	rt.Buffer.ReportRemaining(nil)
 	return rt.hedge.outcome(ctx, c, response, err)
 }
 
@@ -64,7 +63,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 // delay, and again whenever it has not responded to a probe within hedgeDelay.
 func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
 	for ; !isClosed(cl.ended); delay = hedgeDelay {
-		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
+		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived(), bandwidth: bandwidthMeter{first: cl}}
 		cl.Link.Probe()
 		if s.outlasts(delay) {
 			s.hedge()
@@ -74,9 +73,10 @@ func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
 
 // A silence is a period in which a link owes a pong.
 type silence struct {
-	link     *clientLink
-	replies  uint64 // of the link at the start
-	received int64  // likewise, in bytes
+	link      *clientLink
+	replies   uint64 // of the link at the start
+	received  int64  // likewise, in bytes
+	bandwidth bandwidthMeter
 }
 
 // lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
@@ -115,6 +115,7 @@ func (s *silence) hedge() {
 			h.mayHaveRun = rt.hedge.mayHaveRun
 		}
 		rt.hedge = h
+		rt.Buffer.ReportRemaining(&h.firstRemaining)
 		hedges = append(hedges, h)
 		runs = append(runs, func() { h.run(ctx, s, id) })
 	})
@@ -124,31 +125,36 @@ func (s *silence) hedge() {
 	}
 	for silent := len(hedges) > 0; silent; {
 		silent = s.outlasts(recoveryPoll)
+		s.bandwidth.sample()
 	}
 	s.link.conn.goroutines.Go(func() { s.cancelUnneeded(hedges) })
 }
 
 // cancelUnneeded watches the hedges of a recovered link until they are done. If the link ends, they all continue.
 func (s *silence) cancelUnneeded(hedges []*hedge) {
-	for len(hedges) > 0 {
-		transferTime := s.link.Link.TransferTime()
+	for recoveredAt := time.Now(); len(hedges) > 0; {
 		select {
 		case <-s.link.ended:
 			return
-		case <-time.After(recoveryGrace):
+		case <-time.After(recoveryPoll):
 		}
-		isSaturated := s.link.Link.TransferTime()-transferTime >= saturatedTime
+		s.bandwidth.sample()
 		hedges = slices.DeleteFunc(hedges, func(h *hedge) bool { return isClosed(h.done) })
 		for _, h := range hedges {
-			isBehind := s.hasReply() && time.Now().Before(h.behindUntil)
-			on := h.sentOn.Load()
-			// The second half of a download, beside a copy, takes less time than all of that copy alone.
-			competes := isSaturated && on != nil && on.Link.IsEarlyInLargeFrame()
-			if on == nil || !h.firstFailed.Load() && (isBehind || competes) {
+			if s.isUnneeded(h) && time.Since(recoveredAt) >= recoveryGrace {
 				h.cancel()
 			}
 		}
 	}
+}
+
+func (s *silence) isUnneeded(h *hedge) bool {
+	if h.sentOn.Load() == nil {
+		return true
+	}
+	// Once the hedge's response is arriving, the age of the first attempt may only show that its path is slow.
+	isBehind := s.hasReply() && time.Now().Before(h.behindUntil) && h.remaining.Load() == 0
+	return !h.firstFailed.Load() && (isBehind || s.bandwidth.delays(h))
 }
 
 // A hedge is the second attempt of a request whose link has gone silent.
@@ -162,6 +168,9 @@ type hedge struct {
 
 	sentOn      atomic.Pointer[clientLink] // nil until it is sent
 	firstFailed atomic.Bool
+
+	// The bytes of a large response that the first attempt and the hedge have yet to receive; 0 unless it is arriving.
+	firstRemaining, remaining atomic.Int64
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none
@@ -193,8 +202,10 @@ func (h *hedge) run(ctx context.Context, s *silence, first uint64) {
 }
 
 func (h *hedge) send(ctx context.Context, cl *clientLink) {
+	buffer := rpc.NewExchange()
+	buffer.ReportRemaining(&h.remaining)
 	var err error
-	h.response, err = cl.conn.sendOn(ctx, cl, &RoundTrip{Request: &h.request, Buffer: rpc.NewExchange()})
+	h.response, err = cl.conn.sendOn(ctx, cl, &RoundTrip{Request: &h.request, Buffer: buffer})
 	h.mayHaveRun = h.mayHaveRun || succeeded(h.response) || !notStarted(&h.request, failureOf(h.response, err))
 	h.canceled = err != nil && ctx.Err() != nil
 }

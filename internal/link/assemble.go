@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/wire"
@@ -23,9 +22,6 @@ const (
 	// laneHead is how many bytes of an oversized frame are kept for Handler.Oversized.
 	// They are too few to count against the memory limit.
 	laneHead = 4 << 10
-
-	// longFrame is the size from which aborting a frame on a slow network saves more than the bytes that are under way.
-	longFrame = 256 << 10
 )
 
 // assembler reassembles large frames from chunks. The chunks of one frame share an ID, called its lane, and chunks of
@@ -44,8 +40,6 @@ type assembler struct {
 	open     map[uint64]*inboundLane
 	reserved int64        // bytes reserved by all open lanes
 	run      func(func()) // runs a function in a goroutine that the link waits for
-
-	earlyInFrame *atomic.Bool // see Link.IsEarlyInLargeFrame
 }
 
 // inboundLane is a lane opened by the peer.
@@ -119,7 +113,6 @@ func (a *assembler) chunk(frame []byte) error {
 		return nil
 	}
 	a.add(in, c.body)
-	a.earlyInFrame.Store(in.total >= longFrame && in.received < in.total/2)
 	if c.last {
 		return a.finish(c.lane, in)
 	}
@@ -187,6 +180,9 @@ func (a *assembler) add(in *inboundLane, body []byte) {
 	}
 	if in.frame != nil {
 		in.frame.add(body)
+		if h, ok := a.h.(LargeHandler); ok && in.frame.size > 0 {
+			h.Partial(in.frame.Head()[:min(in.frame.size, laneHead)], in.frame.total-in.frame.size)
+		}
 		return
 	}
 	if !in.reported {
@@ -292,7 +288,6 @@ func (a *assembler) closeLane(id uint64) {
 	if in := a.open[id]; in != nil {
 		a.drop(in)
 		delete(a.open, id)
-		a.earlyInFrame.Store(false)
 	}
 }
 

@@ -141,6 +141,9 @@ type joiner struct {
 // Large implements link.LargeHandler.
 func (j joiner) Large(f *link.Large) { j.joining.Go(func() { f.Join() }) }
 
+// Partial implements link.LargeHandler.
+func (joiner) Partial([]byte, int) {}
+
 func (e *echoPair) call(caller int) {
 	var data [128]byte
 	data[0], data[2] = smallKind, byte(caller)

@@ -43,7 +43,7 @@ func (c *conn) receiveMore(n int) (int, error) {
 	in := &c.in
 	switch {
 	case !in.empty():
-		return c.receiveRest(in.reserve(n))
+		return c.receive(in.reserve(n))
 	case !in.socket.available():
 		return c.receive(in.reserveForWait())
 	}
@@ -52,23 +52,15 @@ func (c *conn) receiveMore(n int) (int, error) {
 	return c.received(in.socket.read(&in.inputBuffer))
 }
 
-// receiveRest is [conn.receive] for a frame that has begun to arrive.
-func (c *conn) receiveRest(p []byte) (int, error) {
-	start := c.age()
-	n, err := c.receive(p)
-	c.transferTime.Add(int64(c.age() - start))
-	return n, err
-}
-
 // readPayload reads some bytes of a frame that has at least len(p) left. Only the read loop calls it.
 func (c *conn) readPayload(p []byte) (n int, err error) {
 	in := &c.in
 	if in.drained() {
 		if len(p) >= minInputBuffer { // a large read bypasses the buffer, which saves a copy
-			n, in.err = c.receiveRest(p)
+			n, in.err = c.receive(p)
 		} else {
 			var got int
-			got, in.err = c.receiveRest(in.reserve(1))
+			got, in.err = c.receive(in.reserve(1))
 			in.to += got
 		}
 	}

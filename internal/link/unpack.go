@@ -36,7 +36,7 @@ type unpacker struct {
 // newUnpacker returns an unpacker for h. It stops mid-message when discarding is set, and
 // calls overrun after dropping too much of one frame. run starts a goroutine.
 func newUnpacker(h Handler, limit int64, discarding *atomic.Bool, overrun func(size int64), a *inlineRunner, run func(func())) *unpacker {
-	lanes := assembler{h: h, meter: unmetered{}, limit: limit, overrun: overrun, run: run, earlyInFrame: new(atomic.Bool)}
+	lanes := assembler{h: h, meter: unmetered{}, limit: limit, overrun: overrun, run: run}
 	return &unpacker{h: h, limit: limit, discarding: discarding, lanes: lanes, inline: a}
 }
 

@@ -34,6 +34,19 @@ func (p *Peer) Large(f *link.Large) {
 	}
 }
 
+// Partial implements [link.LargeHandler].
+func (p *Peer) Partial(frame []byte, remaining int) {
+	head, _, err := wire.DecodeFrameHeader(frame)
+	if err != nil || head.Kind != wire.KindResult {
+		return
+	}
+	p.slots.visit(head.ID, func(r *reply) {
+		if r.remaining != nil {
+			r.remaining.Store(int64(remaining))
+		}
+	})
+}
+
 // noteActivity notifies the owner if a frame arrives on a link marked silent.
 func (p *Peer) noteActivity() {
 	if p.silent.Load() && p.silent.CompareAndSwap(true, false) {

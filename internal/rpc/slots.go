@@ -107,6 +107,15 @@ func (s *slotTable[T]) find(id uint64) *slot[T] {
 	return nil
 }
 
+// visit calls f with mu held, if there is a value with this ID.
+func (s *slotTable[T]) visit(id uint64, f func(v T)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.find(id); e != nil {
+		f(e.value)
+	}
+}
+
 // each calls f for each value, with mu held.
 func (s *slotTable[T]) each(f func(id uint64, v T)) {
 	s.mu.Lock()

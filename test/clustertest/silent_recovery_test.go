@@ -1,6 +1,7 @@
 package clustertest_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -21,14 +22,18 @@ import (
 type holdingDialer struct {
 	cluster *mpregtest.Cluster
 	latest  atomic.Pointer[holdingConn]
-	// bytesPerSecond limits the reads of each connection, unless it is 0.
+	// bytesPerSecond limits the reads of each connection that has no limit of its own, unless it is 0.
 	bytesPerSecond atomic.Int64
+	// isShared makes the reads of all connections take turns, as they do behind one bottleneck.
+	isShared atomic.Bool
+	turn     chan struct{}
 }
 
 type holdingConn struct {
 	net.Conn
 	readsFrom, writesFrom atomic.Int64 // Unix times in ns
-	bytesPerSecond        *atomic.Int64
+	dialer                *holdingDialer
+	ownBytesPerSecond     atomic.Int64
 	received              atomic.Int64
 	closed                chan struct{}
 	once                  sync.Once
@@ -39,7 +44,7 @@ func (d *holdingDialer) dial(ctx context.Context, network, addr string) (net.Con
 	if err != nil {
 		return nil, err
 	}
-	c := &holdingConn{Conn: raw, bytesPerSecond: &d.bytesPerSecond, closed: make(chan struct{})}
+	c := &holdingConn{Conn: raw, dialer: d, closed: make(chan struct{})}
 	d.latest.Store(c)
 	return c, nil
 }
@@ -63,13 +68,17 @@ func (c *holdingConn) waitUntil(at *atomic.Int64) {
 
 func (c *holdingConn) Read(p []byte) (int, error) {
 	const packet = 1500
-	rate := c.bytesPerSecond.Load()
+	rate := cmp.Or(c.ownBytesPerSecond.Load(), c.dialer.bytesPerSecond.Load())
 	if rate > 0 {
 		p = p[:min(len(p), packet)]
 	}
 	n, err := c.Conn.Read(p)
 	c.received.Add(int64(n))
 	c.waitUntil(&c.readsFrom)
+	if c.dialer.isShared.Load() {
+		c.dialer.turn <- struct{}{}
+		defer func() { <-c.dialer.turn }()
+	}
 	if rate > 0 {
 		testkit.Delay(time.Duration(n) * time.Second / time.Duration(rate))
 	}
@@ -96,6 +105,7 @@ type recoveryRig struct {
 func newRecoveryRig(t *testing.T, f func(context.Context) error) *recoveryRig {
 	t.Helper()
 	r := new(recoveryRig)
+	r.turn = make(chan struct{}, 1)
 	r.cluster = mpregtest.NewCluster(t, 1, mpregtest.Latency(time.Millisecond))
 	r.cluster.Node(0).Server().MustRegister("f", func(ctx context.Context, _ ...string) error {
 		r.running.Add(1)
@@ -190,63 +200,6 @@ func TestWhichHedgesEndWhenTheirConnectionRecovers(t *testing.T) {
 			testkit.Must(t, (<-done).Err)
 		})
 	}
-}
-
-// TestHedgesDownloadAfterARecovery has a connection that recovers while the response of the hedge is arriving.
-func TestHedgesDownloadAfterARecovery(t *testing.T) {
-	const size = 2_000_000
-	for name, test := range map[string]struct {
-		silence  time.Duration
-		firstRun time.Duration
-		finishes bool
-	}{
-		"it has just begun":            {silence: backoff},
-		"it is more than half done":    {silence: 10 * time.Second, finishes: true},
-		"the first attempt still runs": {silence: backoff, firstRun: 20 * time.Second, finishes: true},
-	} {
-		inBubble(t, name, func(t *testing.T) {
-			r := newRecoveryRig(t, func(context.Context) error { return nil })
-			r.cluster.Node(0).Server().MustRegister("report", func(ctx context.Context) (string, error) {
-				var err error
-				if r.runs.Add(1) == 2 { // the first attempt reaches the node after the hedge
-					err = workFor(ctx, test.firstRun)
-				}
-				return strings.Repeat("x", size), err
-			})
-			r.bytesPerSecond.Store(250_000)
-			r.hold(test.silence, test.silence)
-			_, err := r.client.Call(t.Context(), "report")
-			testkit.Must(t, err)
-			if got := r.latest.Load().received.Load(); (got >= size) != test.finishes {
-				t.Errorf("the hedge has received %d of %d bytes", got, size)
-			}
-		})
-	}
-}
-
-// TestAttemptsCarryDifferentResponses has two connections of equal speed, which together should transfer little twice.
-func TestAttemptsCarryDifferentResponses(t *testing.T) {
-	const calls, size = 100, 30_000
-	inBubble(t, "slow link", func(t *testing.T) {
-		r := newRecoveryRig(t, func(context.Context) error { return nil })
-		r.cluster.Node(0).Server().MustRegister("report", func() string { return strings.Repeat("x", size) })
-		r.bytesPerSecond.Store(250_000)
-		first := r.latest.Load()
-		first.hold(5500*time.Millisecond, 0)
-		var callers sync.WaitGroup
-		for range calls {
-			callers.Go(func() {
-				if _, err := r.client.Call(t.Context(), "report"); err != nil {
-					t.Error(err)
-				}
-			})
-			testkit.Delay(time.Millisecond)
-		}
-		callers.Wait()
-		if got := first.received.Load() + r.latest.Load().received.Load(); got > calls*size*3/2 {
-			t.Errorf("received %d bytes for results of %d", got, calls*size)
-		}
-	})
 }
 
 // TestHedgeThatIsAheadMeetsTheDeadline makes a call during a silence, so that its first attempt starts too late.

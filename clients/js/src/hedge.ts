@@ -7,8 +7,6 @@ import type { Incoming } from "./protocol.js";
 
 /** The time for which a hedge outlasts a recovery, in case the first attempt fails on resuming. */
 const recoveryGrace = 500;
-/** How much of a recoveryGrace a saturated link spends in the middle of messages, at least. */
-const saturatedTime = 350;
 const largeResponse = 64 * 1024;
 /** The longest that a link is silent before its requests are hedged. */
 const maxSilence = 6000;
@@ -67,25 +65,18 @@ export class Hedge {
     this.#outcome.resolve(undefined);
   }
 
-  /** After the recovery, cancels a hedge that only takes capacity or bandwidth. Any other may still meet the deadline. */
+  /** After the recovery, cancels a hedge that only takes capacity. Any other may still meet the deadline. */
   #cancelIfUnneeded({ link, recovery, age }: Silence): void {
     // The first attempt may have been paused, so only its time before the silence counts as a lead.
     const behindUntil = performance.now() + age - maxSilence;
     const { roundTrips } = link;
-    let transferTime = 0;
-    let itemsReceived = 0;
     const check = () => {
       // Only a round trip shows that the direction to the node works too.
       const isBehind = link.roundTrips !== roundTrips && performance.now() < behindUntil;
-      const isSaturated = link.transferTime - transferTime >= saturatedTime;
-      // The backlog of a stream does not suggest that the hedge's response is large.
-      const competes = isSaturated && link.itemsReceived === itemsReceived && !this.#mayBeArriving();
-      if (!this.#firstFailed && (isBehind || competes)) this.cancel();
-      ({ transferTime, itemsReceived } = link);
+      if (isBehind && !this.#firstFailed && !this.#mayBeArriving()) this.cancel();
     };
     void recovery.then(() => {
       if (!this.sent) return this.cancel();
-      ({ transferTime, itemsReceived } = link);
       const timer = setInterval(check, recoveryGrace);
       void this.outcome.then(() => clearInterval(timer));
     });

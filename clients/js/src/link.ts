@@ -47,7 +47,6 @@ const progressRoles = new Set(["rpc-item", "rpc-event", "pull"]); // these prece
 const socketOpen = 1;
 const closeTimeout = 1000; // for the node's close frame
 const largeUpload = 64 << 10;
-const maxControlFrame = 127; // bytes of a websocket ping, which is not a message
 
 /** One WebSocket connection to one node. */
 export class Link {
@@ -73,9 +72,6 @@ export class Link {
   #holds = 0;
   #messagesReceived = 0;
   #roundTrips = 0;
-  #itemsReceived = 0;
-  #transferTime = 0;
-  #waitingSince?: number; // for the rest of a message
   #sentSinceReceive = 0;
   #responseOverdue = false;
   #announcedBytes?: number; // the size of the next message if it is large; undefined unless the node reports progress
@@ -217,19 +213,6 @@ export class Link {
     return this.#messagesReceived + (this.#socket.tcp?.bytesRead ?? 0);
   }
 
-  /**
-   * The time that the link has waited for the rest of messages since its first silence, or 0 if the runtime hides the socket.
-   * It grows almost as fast as the clock if the network is saturated, and hardly at all if that has bandwidth to spare.
-   */
-  get transferTime(): number {
-    return this.#transferTime;
-  }
-
-  /** The number of stream items that have arrived. */
-  get itemsReceived(): number {
-    return this.#itemsReceived;
-  }
-
   /** Keeps the link open even if it is retired, until release is called. */
   hold(): void {
     this.#holds++;
@@ -280,7 +263,6 @@ export class Link {
   #receive(data: string | ArrayBuffer): void {
     if (this.state === "closed") return;
     this.#messagesReceived++;
-    this.#waitingSince = undefined;
     this.#recovery?.resolve();
     this.#sentSinceReceive = 0;
     this.#responseOverdue = false;
@@ -299,7 +281,6 @@ export class Link {
     this.#announcedBytes &&= 0;
     const isResponse = message.role === "rpc-response" || message.role === "server-response";
     const receiver = isResponse || progressRoles.has(message.role) ? this.#pending.get(message.u) : undefined;
-    if (message.role === "rpc-item") this.#itemsReceived++;
     const size = message.role === "rpc-item" || message.role === "input" ? payloadSize(data) : 0;
     if (!receiver) {
       this.listener?.message(this, message, size);
@@ -326,19 +307,10 @@ export class Link {
 
   #reportSilence(): void {
     if (this.#bytesInTransit() > 0) return; // the link may only be slow, and a second transfer would make that worse
-    if (!this.#recovery) {
-      this.#socket.tcp?.prependListener("data", ({ length }) => this.#noteRead(length)); // before its messages are handled
-      // The first bytes count, because a large message may take long to complete.
-      this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
-    }
+    // The first bytes count, because a large message may take long to complete.
+    if (!this.#recovery) this.#socket.tcp?.on("data", () => this.writable && this.#recovery?.resolve());
     this.#recovery = new Deferred();
     for (const listener of this.#silenceListeners) listener(this.#recovery.promise);
-  }
-
-  #noteRead(bytes: number): void {
-    const now = performance.now();
-    this.#transferTime += now - (this.#waitingSince ?? now);
-    this.#waitingSince = bytes > maxControlFrame ? now : undefined;
   }
 
   #bytesInTransit(): number {

@@ -15,7 +15,6 @@ export interface TCPSocket {
   cork(): void;
   uncork(): void;
   on(event: "data" | "drain", listener: () => void): void;
-  prependListener(event: "data", listener: (bytes: { length: number }) => void): void;
   destroy(): void;
 }
 

@@ -147,47 +147,22 @@ const scenarios = {
     assert.deepEqual([await call, second.values], ["second", []]);
   },
 
-  async "a slow transfer ends a hedge"(t) {
-    const { call, first, request, second, pass } = await hedged(t, { age: 6000, grace: 20 });
-    const stop = trickle(first, pass);
-    assert.equal((await second.next().finally(stop)).role, "cancel");
-    first.ws.send(`"u":"${request.u}","r":{"f":"first"}}`);
-    assert.equal(await call, "first");
-  },
-
-  async "a slow transfer spares a hedge whose response has begun"(t) {
+  async "a slow transfer does not end a hedge"(t) {
     const { call, first, second, hedge, pass } = await hedged(t, { age: 6000, grace: 20 });
-    second.silent = true; // or a response to a probe would become part of this message
-    second.ws.send(`{"role":"rpc-response",${" ".repeat(64 << 10)}`, { fin: false });
     const stop = trickle(first, pass);
     await sleep(100);
     stop();
-    second.ws.send(`"u":"${hedge.u}","r":{"f":"second"}}`);
-    assert.deepEqual([await call, second.values], ["second", []]);
-  },
-
-  async "the backlog of a stream does not end a hedge"(t) {
-    const { call, first, second, hedge, pass } = await hedged(t, { age: 6000, grace: 20 });
-    for (let i = 0; i < 20; i++) {
-      first.ws.send(`{"role":"rpc-item",${" ".repeat(200)}`, { fin: false });
-      await sleep(5);
-      pass(400);
-      first.ws.send('"u":"of a stream","item":1}');
-      await sleep(1);
-    }
     second.succeed(hedge, "second");
     assert.deepEqual([await call, second.values], ["second", []]);
   },
 
-  async "many responses do not end a hedge"(t) {
-    const { call, first, second, hedge, pass } = await hedged(t, { age: 6000, grace: 20 });
+  async "a hedge whose response has begun continues, although it is behind"(t) {
+    const { call, first, second, hedge } = await hedged(t, { grace: 50 });
+    second.silent = true; // or a response to a probe would become part of this message
+    second.ws.send(`{"role":"rpc-response",${" ".repeat(64 << 10)}`, { fin: false });
     recover(first);
-    for (let i = 0; i < 100; i++) {
-      first.succeed({ ...hedge, u: "of an earlier call" }, "x".repeat(1000));
-      await sleep(1);
-      pass(30);
-    }
-    second.succeed(hedge, "second");
+    await sleep(150);
+    second.ws.send(`"u":"${hedge.u}","r":{"f":"second"}}`);
     assert.deepEqual([await call, second.values], ["second", []]);
   },
 

@@ -225,8 +225,6 @@ class Connection:
             self._undecodable(failure)
             return
         role = message.get("role")
-        if role == "rpc-item":
-            self.inflow.items += 1
         if role == "move" and self.on_move is not None:
             self.on_move(message)
         elif role not in ("rpc-response", "rpc-item", "rpc-event", "pull"):

@@ -34,7 +34,6 @@ from ._window import WINDOW, WINDOW_BYTES, Amount, Window
 MIN_ATTEMPTS = 3  # in a rolling restart, the node that gets the retry may stop too
 CRASH_LOOP_PERIOD = 60.0  # seconds within which a second lost connection suggests that its node keeps crashing
 RECOVERY_GRACE = 0.5  # seconds for which a hedge outlasts a recovery, in case the first attempt fails on resuming
-SATURATED = 0.7  # the share of its time that a saturated connection spends in the middle of messages, at least
 LARGE_RESPONSE = 64 << 10  # bytes
 MAX_SILENCE = 6.0  # seconds for which a connection is silent, at most, before its requests are hedged
 MIN_CONNECTION_AGE = 1.0  # seconds with an overloaded node; if all are overloaded, reconnecting adds to the load
@@ -240,16 +239,13 @@ class Exchange:
             hedge = task = loop.create_task(self._hedge(connection, first, source, recovery))
 
             def check_later(_: object = None) -> None:
-                loop.call_later(RECOVERY_GRACE, cancel_if_unneeded, inflow.transfer_time, inflow.items)
+                loop.call_later(RECOVERY_GRACE, cancel_if_unneeded)
 
-            def cancel_if_unneeded(transfer_time: float, items: int) -> None:
-                """Cancels a hedge that only takes capacity or bandwidth. Any other may still meet the deadline."""
+            def cancel_if_unneeded() -> None:
+                """Cancels a hedge that only takes capacity. Any other may still meet the deadline."""
                 # Only a pong shows that the direction to the node works too.
                 is_behind = inflow.pongs != pongs and time.monotonic() < behind_until
-                is_saturated = inflow.transfer_time - transfer_time >= SATURATED * RECOVERY_GRACE
-                # The backlog of a stream does not suggest that the hedge's response is large.
-                competes = is_saturated and inflow.items == items and not self._hedge_may_be_arriving()
-                if not self._hedge_sent or (response is None and (is_behind or competes)):
+                if not self._hedge_sent or (is_behind and response is None and not self._hedge_may_be_arriving()):
                     task.cancel()
                 elif not task.done():
                     check_later()

@@ -87,17 +87,6 @@ class Inflow:
     def __init__(self) -> None:
         self.received = 0  # bytes
         self.pongs = 0
-        self.items = 0  # of streams; the connection counts them
-        # The seconds spent waiting for the rest of messages that had begun to arrive. They grow almost as fast as the
-        # clock if the network is saturated, and hardly at all if it has bandwidth to spare.
-        self.transfer_time = 0.0
-        self._waiting_since: float | None = None
-
-    def note_read(self, completed_message: bool) -> None:
-        """Accounts for the time of a read."""
-        if self._waiting_since is not None:
-            self.transfer_time += time.monotonic() - self._waiting_since
-        self._waiting_since = None if completed_message else time.monotonic()
 
 
 class WebSocket(asyncio.BufferedProtocol):
@@ -273,7 +262,6 @@ class WebSocket(asyncio.BufferedProtocol):
             if not self.is_open:
                 return
         messages = 0
-        message = None
         for message in self._reader.feed(data):
             if self._ended:
                 return
@@ -282,7 +270,6 @@ class WebSocket(asyncio.BufferedProtocol):
             else:
                 messages += 1
                 self.on_message(message, self._reader.message_size)
-        self.inflow.note_read(completed_message=message is not None)
         if self.next_read is not None and (messages or not self._ended):
             resolve(self.next_read, None)
         if messages > 1 and self.batch_writes:

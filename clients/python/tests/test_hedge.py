@@ -112,55 +112,23 @@ class HedgeTest(AsyncCase):
             await asyncio.sleep(0.002)
             peer.send_frame(0, b" " * 10, fin=False)
 
-    async def test_slow_transfer_ends_that_hedge(self):
-        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
-        self.patch(_exchange, "RECOVERY_GRACE", 0.05)
-        call, (first, request), (second, _) = await self.hedged()
-        transfer = asyncio.create_task(self.trickle(first))
-        await second.node.next("cancel")
-        transfer.cancel()
-        first.send_frame(0, f'"u":"{request["u"]}","r":{{"f":"first"}}}}'.encode())
-        self.assertEqual(await call, "first")
-
-    async def test_slow_transfer_spares_a_hedge_whose_response_has_begun(self):
+    async def test_slow_transfer_does_not_end_that_hedge(self):
         self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
         self.patch(_exchange, "RECOVERY_GRACE", 0.05)
         call, (first, _), (second, hedge) = await self.hedged()
-        second.send_frame(TEXT, b'{"role":"rpc-response",' + b" " * (64 << 10), fin=False)
         transfer = asyncio.create_task(self.trickle(first))
         await asyncio.sleep(0.2)
         transfer.cancel()
-        second.send_frame(0, f'"u":"{hedge["u"]}","r":{{"f":"second"}}}}'.encode())
+        second.respond(hedge, {"f": "second"})
         self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
 
-    async def test_backlog_of_a_stream_does_not_end_that_hedge(self):
-        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
-        self.patch(_exchange, "RECOVERY_GRACE", 0.1)
-        a, b = self.node(ignore), self.node(ignore)
-        cluster = self.cluster(a, b, ping_interval=0.05, ping_timeout=10 * PATIENCE)
-        self.addCleanup(a.awake.set)
-        reading = asyncio.ensure_future(anext(cluster.stream("feed")))
-        first, stream = await a.next()
-        a.handler = freezing
-        call = asyncio.create_task(cluster.options(idempotent=True).call("f"))
-        second, hedge = await b.next()
-        for _ in range(12):
-            first.send_frame(TEXT, b'{"role":"rpc-item",', fin=False)
-            await asyncio.sleep(0.02)
-            first.send_frame(0, f'"u":"{stream["u"]}","item":1}}'.encode())
-            await asyncio.sleep(0.001)
-        second.respond(hedge, {"f": "second"})
-        self.assertEqual([await reading, await asyncio.wait_for(call, PATIENCE)], [1, "second"])
-
-    async def test_many_responses_do_not_end_that_hedge(self):
-        self.patch(_exchange, "MAX_SILENCE", 10 * PATIENCE)
+    async def test_hedge_whose_response_has_begun_continues_although_it_is_behind(self):
         self.patch(_exchange, "RECOVERY_GRACE", 0.05)
         call, (first, _), (second, hedge) = await self.hedged()
+        second.send_frame(TEXT, b'{"role":"rpc-response",' + b" " * (64 << 10), fin=False)
         first.node.awake.set()
-        for _ in range(100):
-            first.respond({"u": "of an earlier call"}, {"f": "x" * 1000})
-            await asyncio.sleep(0.002)
-        second.respond(hedge, {"f": "second"})
+        await asyncio.sleep(0.2)
+        second.send_frame(0, f'"u":"{hedge["u"]}","r":{{"f":"second"}}}}'.encode())
         self.assertEqual(await asyncio.wait_for(call, PATIENCE), "second")
 
     async def test_late_response_without_a_pong_does_not_end_the_hedge(self):
