@@ -110,11 +110,17 @@ func startLimited(t *testing.T) *limitedNode {
 	return n
 }
 
+// limitedCommand runs this program under a ulimit. Unlike a container, that counts the whole stack of each thread, and a busy
+// machine can triple their number. So the stacks are small, as the deployment guide advises. The limit is lower by what
+// that saves for the first threads, so that the heap gains nothing.
 func limitedCommand(t *testing.T, mib int, args ...string) *exec.Cmd {
 	if testkit.Race() {
 		t.Skip("the race detector's own memory does not fit the limit; the stages long and stress run this test without it")
 	}
-	return exec.CommandContext(t.Context(), "prlimit", append([]string{fmt.Sprint("--data=", int64(mib)<<20), os.Args[0]}, args...)...)
+	const stackMiB, usualStackMiB, threads = 1, 8, 8
+	data := int64(mib-threads*(usualStackMiB-stackMiB)) << 20
+	args = append([]string{fmt.Sprint("--data=", data), fmt.Sprint("--stack=", stackMiB<<20), os.Args[0]}, args...)
+	return exec.CommandContext(t.Context(), "prlimit", args...)
 }
 
 // addProvider starts a node without a limit, to which n relays the functions "remote feed" and "remote export".
