@@ -21,8 +21,8 @@ import (
 // because the other attempt holds a lock.
 //
 // When the link recovers, a hedge is canceled in two cases: its first attempt is certainly ahead, so that the hedge only takes
-// capacity, or its download is seen to delay that of the first attempt. Any other hedge may be the one that meets the deadline. A first
-// attempt is never canceled for being slow, because the hedge has to share its link with all new calls.
+// capacity, or its download is seen to delay that of the first attempt. Any other hedge may be the one that meets the deadline.
+// A first attempt is never canceled for being slow, because the hedge has to share its link with all new calls.
 //
 // Hedges are not paid from the retry budget, because all calls must survive a link that stays silent.
 
@@ -171,6 +171,7 @@ type hedge struct {
 
 	// The bytes of a large response that the first attempt and the hedge have yet to receive; 0 unless it is arriving.
 	firstRemaining, remaining atomic.Int64
+	contention                contention // only for the bandwidthMeter
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none

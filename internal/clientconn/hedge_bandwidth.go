@@ -1,6 +1,10 @@
 package clientconn
 
-import "time"
+import (
+	"time"
+
+	"github.com/mpreg/mpreg/internal/link"
+)
 
 const (
 	// peakWindow is the period over which the peak rate of a link is measured.
@@ -9,10 +13,10 @@ const (
 	// minContention is how long two links must have carried the same response before their rates are compared.
 	minContention = time.Second
 
-	// Two links count as sharing a bottleneck if together they receive at most maxSharedRate times the peak rate of either, and
-	// the recovered one at least minRecoveredRate times that rate. A slower one adds too little to the total to tell.
-	maxSharedRate    = 1.25
-	minRecoveredRate = 0.35
+	// Two links count as sharing a bottleneck if their rates meet these bounds, as multiples of the peak rate of either.
+	maxSharedRate    = 1.25 // of both together
+	minRecoveredRate = 0.35 // a slower link adds too little to the total to tell
+	maxNextRate      = 0.7  // it must have slowed clearly, because TCP's recovery from a loss inflates the peak
 )
 
 // A bandwidthMeter finds out whether a silent link and the next one share a bottleneck. Only then does a second copy of a
@@ -21,13 +25,18 @@ type bandwidthMeter struct {
 	first, next *clientLink
 	window      []receivedBytes // the samples of the latest peakWindow
 	peak        float64         // of either link, in bytes per second
-	contention  receivedBytes   // the sample at which both links first carried the same response; zero until then
 }
 
 // receivedBytes is a sample of both links.
 type receivedBytes struct {
 	at          time.Time
 	first, next int64
+}
+
+// A contention is the state of a request when the responses of both its attempts were first seen arriving.
+type contention struct {
+	receivedBytes
+	firstRemaining, remaining int64
 }
 
 // ratesSince returns the bytes per second of both links.
@@ -54,18 +63,23 @@ func (m *bandwidthMeter) sample() {
 
 // delays reports whether the first attempt of h would receive its response sooner without h than either does with it.
 func (m *bandwidthMeter) delays(h *hedge) bool {
-	firstRemaining, remaining := float64(h.firstRemaining.Load()), float64(h.remaining.Load())
+	firstRemaining, remaining := h.firstRemaining.Load(), h.remaining.Load()
 	if firstRemaining == 0 || remaining == 0 || h.sentOn.Load() != m.next {
 		return false
 	}
-	now := m.window[len(m.window)-1]
-	if m.contention.at.IsZero() {
-		m.contention = now
+	now, start := m.window[len(m.window)-1], &h.contention
+	if start.at.IsZero() {
+		*start = contention{now, firstRemaining, remaining}
 	}
-	if now.at.Sub(m.contention.at) < minContention {
+	if now.at.Sub(start.at) < minContention {
 		return false
 	}
-	first, next := now.ratesSince(m.contention)
-	isShared := first+next <= maxSharedRate*m.peak && first >= minRecoveredRate*m.peak
-	return isShared && firstRemaining*next < remaining*(first+next)
+	first, next := now.ratesSince(start.receivedBytes)
+	if first+next > maxSharedRate*m.peak || first < minRecoveredRate*m.peak || next > maxNextRate*m.peak {
+		return false
+	}
+	// The first attempt would keep its share of its link, which may carry other responses too.
+	firstProgress := float64(start.firstRemaining-firstRemaining) * (first + next) / first
+	progress := float64(start.remaining - remaining + link.LargeMessage) // the next chunk may be almost complete
+	return firstProgress/float64(firstRemaining) > progress/float64(remaining)
 }

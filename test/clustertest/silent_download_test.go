@@ -81,6 +81,40 @@ func TestHedgesDownloadOutlastsAShortStall(t *testing.T) {
 	}
 }
 
+// TestHedgesDownloadOutlastsABurst has a hedge's connection that releases buffered bytes at once, as TCP does after a loss.
+func TestHedgesDownloadOutlastsABurst(t *testing.T) {
+	inBubble(t, "separate paths", func(t *testing.T) {
+		r, first := newDownloadRig(t, 125_000, 250_000, 0)
+		first.hold(backoff, backoff)
+		time.AfterFunc(backoff-time.Second, func() { r.bytesPerSecond.Store(330_000) })
+		time.AfterFunc(backoff-400*time.Millisecond, func() { r.bytesPerSecond.Store(250_000) })
+		_, err := r.client.With(mpreg.Timeout(25*time.Second)).Call(t.Context(), "report")
+		testkit.Must(t, err)
+	})
+}
+
+// TestHedgesDownloadContinuesBesideABacklog has a first attempt that shares its connection with calls that have no hedge.
+func TestHedgesDownloadContinuesBesideABacklog(t *testing.T) {
+	inBubble(t, "shared", func(t *testing.T) {
+		r, _ := newDownloadRig(t, 500_000, 500_000, 0)
+		r.isShared.Store(true)
+		client := r.cluster.Client(mpreg.WithDialer(r.dial), mpreg.Timeout(time.Minute))
+		testkit.Must(t, client.Ready(t.Context()))
+		r.hold(backoff, backoff)
+		var callers sync.WaitGroup
+		defer callers.Wait()
+		for range 3 {
+			callers.Go(func() {
+				if _, err := client.Call(t.Context(), "report"); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		_, err := client.With(mpreg.Idempotent(), mpreg.Timeout(25*time.Second)).Call(t.Context(), "report")
+		testkit.Must(t, err)
+	})
+}
+
 // TestDownloadDoesNotEndAnotherHedge has a small call that only its hedge can finish in time.
 func TestDownloadDoesNotEndAnotherHedge(t *testing.T) {
 	inBubble(t, "slow link", func(t *testing.T) {
