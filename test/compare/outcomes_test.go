@@ -76,6 +76,25 @@ func TestVarying(t *testing.T) {
 	}
 }
 
+func TestVaryingIgnoresOnlyAGainOfOneMillisecond(t *testing.T) {
+	for _, test := range []struct {
+		input             compare.Input
+		released, current string
+		differences       int
+	}{
+		{"measure=start-max-ms", "16", "15", 0},
+		{"measure=start-max-ms", "15", "16", 1},
+		{"measure=start-max-ms", "16", "14", 1},
+		{"measure=start-max-ms", "1", compare.Absent, 1},
+		{"measure=failed-calls", "16", "15", 1},
+	} {
+		got := compare.Varying([]compare.Outcomes{{test.input: test.released}}, []compare.Outcomes{{test.input: test.current}})
+		if len(got) != test.differences {
+			t.Errorf("%s from %s to %s: got the differences %q, want %d", test.input, test.released, test.current, got, test.differences)
+		}
+	}
+}
+
 func TestVaryingSortsDifferences(t *testing.T) {
 	run := make(compare.Outcomes)
 	for _, d := range numbered(30) {

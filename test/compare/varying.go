@@ -19,11 +19,19 @@ func Varying(released, current []Outcomes) (differences []Difference) {
 	for in := range inputsOf(slices.Concat(released, current)...) {
 		was := observe(released, in)
 		now := observe(current, in)
-		if !was.overlaps(now) {
+		if !was.overlaps(now) && !isMillisecondFaster(in, was, now) {
 			differences = append(differences, Difference{in, was.String(), now.String()})
 		}
 	}
 	return sorted(differences)
+}
+
+// isMillisecondFaster reports whether a duration is shorter by only one unit, which rounding can cause. Such a gain appears
+// in only some runs, so the test would fail both with an entry for it and without one. A loss of one unit still counts.
+func isMillisecondFaster(in Input, was, now observations) bool {
+	wasLow, _, wasRange := was.bounds()
+	_, nowHigh, isRange := now.bounds()
+	return strings.HasSuffix(in.Get("measure"), "-ms") && wasRange && isRange && wasLow == nowHigh+1
 }
 
 // observations are the outcomes of one input in the runs of one version.
