@@ -48,6 +48,16 @@ func (e *Entry) matches(d Difference) bool {
 	return e.Was.matches(d.Was) && e.Now.matches(d.Now) && (e.Change == "" || e.Change == d.change())
 }
 
+// names reports whether the entry can match an input of a program, whose name has only some of the dimensions.
+func (e *Entry) names(program Input) bool {
+	for dimension, pattern := range e.Input {
+		if value := program.Get(dimension); value != "" && !pattern.matches(value) {
+			return false
+		}
+	}
+	return true
+}
+
 func (e *Entry) validate(parts, releases []string) error {
 	switch {
 	case e.Reason == "":

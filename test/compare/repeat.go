@@ -14,6 +14,9 @@ const (
 	// excessCrashes is how many more of those runs must crash in the working tree than in the release. A crash for lack of
 	// memory depends on timing, so it cannot be required of every run.
 	excessCrashes = 3
+
+	// maxRetries is how many more comparisons an entry without a difference gets, over all programs that it names.
+	maxRetries = 4
 )
 
 // A Repetition compares a program whose outcomes vary from run to run.
@@ -66,6 +69,26 @@ func (r Repetition) differences(released, current tally) (differences []Differen
 		differences = append(differences, crashes)
 	}
 	return differences
+}
+
+// RetryUnused compares programs again for each entry that has none of the differences found, and returns those that the
+// entries have then. One unusual run can hide a real difference, and an entry for a single program has no other chance.
+// An entry for more than maxRetries programs has had enough chances.
+func (l List) RetryUnused(found []Difference, programs []Input, compare func(program Input) []Difference) (late []Difference) {
+	known, _ := l.Match(found)
+	for _, entry := range l {
+		named := slices.DeleteFunc(slices.Clone(programs), func(program Input) bool { return !entry.names(program) })
+		if len(known[entry]) > 0 || len(named) == 0 || len(named) > maxRetries {
+			continue
+		}
+		for i := range maxRetries {
+			if again, _ := l.Match(compare(named[i%len(named)])); len(again[entry]) > 0 {
+				late = append(late, again[entry]...)
+				break
+			}
+		}
+	}
+	return late
 }
 
 // A tally holds the runs of one version.

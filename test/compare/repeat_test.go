@@ -2,6 +2,7 @@ package compare_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,6 +62,46 @@ func TestRepetition(t *testing.T) {
 		}
 		if got.String() != test.want || releasedRuns != test.runs || currentRuns != test.runs {
 			t.Errorf("%s: got %q after %d and %d runs, want %q after %d", test.name, &got, releasedRuns, currentRuns, test.want, test.runs)
+		}
+	}
+}
+
+func TestRetryUnused(t *testing.T) {
+	listed, err := readList(t, entry)
+	if err != nil {
+		t.Fatal(err)
+	}
+	difference := []compare.Difference{{Input: "route=put", Was: "12.5", Now: "intact"}}
+	unlisted := []compare.Difference{{Input: "route=put", Was: "0", Now: "1"}}
+	for _, test := range []struct {
+		name, programs string
+		found          []compare.Difference
+		appearsIn      int // the comparison that has the difference, or 0 if none has
+		compared       string
+	}{
+		{name: "used", programs: "route=put", found: difference},
+		{name: "hidden twice", programs: "route=other route=put", appearsIn: 3, compared: "route=put route=put route=put"},
+		{name: "gone", programs: "host=a host=b", compared: "host=a host=b host=a host=b"},
+		{name: "no program", programs: "route=other"},
+		{name: "many programs", programs: "host=a host=b host=c host=d host=e"},
+	} {
+		var programs []compare.Input
+		for program := range strings.FieldsSeq(test.programs) {
+			programs = append(programs, compare.Input(program))
+		}
+		var compared []string
+		got := listed.RetryUnused(test.found, programs, func(program compare.Input) []compare.Difference {
+			if compared = append(compared, string(program)); len(compared) == test.appearsIn {
+				return difference
+			}
+			return unlisted
+		})
+		var want []compare.Difference
+		if test.appearsIn > 0 {
+			want = difference
+		}
+		if !slices.Equal(got, want) || strings.Join(compared, " ") != test.compared {
+			t.Errorf("%s: got %q after comparing %q, want %q after %q", test.name, got, compared, want, test.compared)
 		}
 	}
 }

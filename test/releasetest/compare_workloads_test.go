@@ -83,22 +83,32 @@ func (p *programComparison) compareScenarios(list string) []compare.Difference {
 	}
 	p.t.Logf("comparing %d scenarios", len(scenarios))
 
+	names := make([]compare.Input, len(scenarios))
+	for i, scenario := range scenarios {
+		names[i] = scenarioName(strings.Fields(scenario))
+	}
+	compareNamed := func(name compare.Input) []compare.Difference {
+		return p.compare(name, strings.Fields(scenarios[slices.Index(names, name)])...)
+	}
 	differences := make([][]compare.Difference, len(scenarios))
 	processors := make(chan struct{}, runtime.GOMAXPROCS(0))
 	var wg sync.WaitGroup
-	for i, scenario := range scenarios {
+	for i, name := range names {
 		processors <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-processors }()
-			args := strings.Fields(scenario)
-			differences[i] = p.compare(scenarioName(args), args...)
+			differences[i] = compareNamed(name)
 		})
 	}
 	wg.Wait()
 	if p.hasFoundEnough() {
 		p.t.Logf("further scenarios may differ too: without -compare.all, the search ends after %d", maxConfirmed)
 	}
-	return slices.Concat(differences...)
+	found := slices.Concat(differences...)
+	if *onlyMatching != "" { // unused entries are expected then
+		return found
+	}
+	return append(found, p.listed.RetryUnused(found, names, compareNamed)...)
 }
 
 func scenarioName(args []string) compare.Input {
