@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,6 +144,41 @@ func TestRetainedValueSurvivesExchangeReuse(t *testing.T) {
 		wantResult(t, outcome{response, err}, digits('2', 3))
 		if got := string(retained.Bytes()); got != "111" {
 			t.Errorf("retained value = %s, want 111", got)
+		}
+	})
+}
+
+// Both ends of a link number their own calls, so a large request may have the ID of a pending call.
+func TestOnlyItsResultReportsTheProgressOfACall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, server := connect(t)
+		var remaining atomic.Int64
+		x := rpc.NewExchange()
+		x.ReportRemaining(&remaining)
+		done := make(chan outcome, 1)
+		go func() {
+			response, err := client.peer.DoWith(t.Context(), x, request())
+			done <- outcome{response, err}
+		}()
+		id := <-server.requests
+		for _, chunk := range []struct {
+			header wire.FrameHeader
+			want   int64
+		}{
+			{wire.FrameHeader{Kind: wire.KindRequest, ID: id}, 0},
+			{wire.FrameHeader{Kind: wire.KindResult, ID: id + 1}, 0},
+			{wire.FrameHeader{Kind: wire.KindResult, ID: id}, 1000},
+		} {
+			client.peer.Partial(wire.AppendFrameHeader(nil, chunk.header), 1000)
+			if got := remaining.Load(); got != chunk.want {
+				t.Errorf("after a chunk of %+v, %d bytes remain, want %d", chunk.header, got, chunk.want)
+			}
+		}
+		large := digits('1', 2*link.LargeMessage)
+		server.respond(id, result(large))
+		wantResult(t, <-done, large)
+		if got := remaining.Load(); got != 0 {
+			t.Errorf("after the result, %d bytes remain", got)
 		}
 	})
 }
