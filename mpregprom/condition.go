@@ -66,7 +66,7 @@ var readings = []reading{
 		func(s *mpreg.Status) values { return one(len(s.Ejected)) }},
 	{counter, "mpreg_hedges_total", "", "Hedged attempts started for slow calls.",
 		func(s *mpreg.Status) values { return one(s.Hedges) }},
-	{gauge, "mpreg_retry_budget", "", "Retries and hedges remaining in the node's retry budget.",
+	{gauge, "mpreg_retry_budget", "", "Retries remaining in the node's retry budget.",
 		func(s *mpreg.Status) values { return one(s.RetryBudget) }},
 	{counter, "mpreg_remakes_total", "", "Commands recomputed because their result was lost.",
 		func(s *mpreg.Status) values { return one(s.Remakes) }},
