@@ -109,6 +109,7 @@ func (s *silence) hedge() {
 		}
 		ctx, cancel := context.WithCancel(rt.ctx)
 		h := &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
+		h.deadline, _ = ctx.Deadline()
 		if rt.hedge == nil {
 			h.behindUntil = time.Now().Add(time.Since(rt.sentAt) - maxSilence)
 		} else { // after an earlier silence, the age of a request says nothing about its progress
@@ -163,6 +164,7 @@ type hedge struct {
 	// behindUntil is when the hedge has run for as long as the first attempt had before the silence. That attempt may have
 	// been paused since, so it is certainly ahead only until then.
 	behindUntil time.Time
+	deadline    time.Time // of the call; zero if it has none
 	cancel      context.CancelFunc
 	done        chan struct{}
 

@@ -1,6 +1,7 @@
 package clientconn
 
 import (
+	"math"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/link"
@@ -17,6 +18,9 @@ const (
 	maxSharedRate    = 1.25 // of both together
 	minRecoveredRate = 0.35 // a slower link adds too little to the total to tell
 	maxNextRate      = 0.7  // it must have slowed clearly, because TCP's recovery from a loss inflates the peak
+
+	// maxImbalance is how many times faster the next link may be while both still seem to get equal shares.
+	maxImbalance = 1.15
 )
 
 // A bandwidthMeter finds out whether a silent link and the next one share a bottleneck. Only then does a second copy of a
@@ -61,7 +65,8 @@ func (m *bandwidthMeter) sample() {
 	}
 }
 
-// delays reports whether the first attempt of h would receive its response sooner without h than either does with it.
+// delays reports whether the first attempt of h would receive its response sooner without h than either does with it, and
+// whether that is worth the risk of canceling h.
 func (m *bandwidthMeter) delays(h *hedge) bool {
 	firstRemaining, remaining := h.firstRemaining.Load(), h.remaining.Load()
 	if firstRemaining == 0 || remaining == 0 || h.sentOn.Load() != m.next {
@@ -78,8 +83,24 @@ func (m *bandwidthMeter) delays(h *hedge) bool {
 	if first+next > maxSharedRate*m.peak || first < minRecoveredRate*m.peak || next > maxNextRate*m.peak {
 		return false
 	}
-	// The first attempt would keep its share of its link, which may carry other responses too.
-	firstProgress := float64(start.firstRemaining-firstRemaining) * (first + next) / first
-	progress := float64(start.remaining - remaining + link.LargeMessage) // the next chunk may be almost complete
-	return firstProgress/float64(firstRemaining) > progress/float64(remaining)
+	// These are the rates of the two responses. Their links may carry others too.
+	seconds := now.at.Sub(start.at).Seconds()
+	firstRate := float64(start.firstRemaining-firstRemaining) / seconds
+	rate := float64(start.remaining-remaining+link.LargeMessage) / seconds // the next chunk may be almost complete
+	firstSeconds, hedgeSeconds := float64(firstRemaining)/firstRate, float64(remaining)/rate
+	isFasterAlone := firstSeconds*first/(first+next) < hedgeSeconds // the first attempt would keep its share of its link
+	if !isFasterAlone {
+		return false
+	}
+	secondsLeft := math.Inf(1)
+	if !h.deadline.IsZero() {
+		secondsLeft = h.deadline.Sub(now.at).Seconds()
+	}
+	if secondsLeft < min(firstSeconds, hedgeSeconds) {
+		return true // with both copies, the call would fail
+	}
+	// Canceling can now only save time, so it must not cost the call. The first path may have a limit of its own, as an unequal
+	// share suggests, or fail again just before the end, so that a new hedge has to download everything.
+	worstSeconds := firstSeconds + maxSilence.Seconds() + float64(start.remaining)/rate
+	return next <= maxImbalance*first && worstSeconds < secondsLeft
 }

@@ -39,6 +39,40 @@ func TestOnlyCompetingDownloadsDelayEachOther(t *testing.T) {
 	}
 }
 
+// Both responses have 5 MB to go on a link of 1 MB/s, so that each needs about 10 s with an equal share.
+func TestHedgeIsKeptIfCancelingItMayCostTheCall(t *testing.T) {
+	const rate, remaining = 1_000_000, 5_000_000
+	for _, test := range []struct {
+		name       string
+		firstShare float64
+		timeLeft   time.Duration // 0 without a deadline
+		canceled   bool
+	}{
+		{"no deadline", 0.5, 0, true},
+		{"neither copy in time", 0.5, 8 * time.Second, true},
+		{"both copies in time", 0.5, 12 * time.Second, false},
+		{"no time to notice a second fault", 0.5, 24 * time.Second, false},
+		{"time for a second fault", 0.5, 30 * time.Second, true},
+		{"unequal shares", 0.4, 0, false},
+		{"unequal shares, only the hedge in time", 0.4, 10 * time.Second, false},
+		{"unequal shares, neither copy in time", 0.4, 7 * time.Second, true},
+	} {
+		start := receivedBytes{at: time.Now()}
+		first := int64(2 * rate * test.firstShare)
+		now := receivedBytes{start.at.Add(2 * time.Second), first, 2*rate - first}
+		meter := bandwidthMeter{peak: rate, window: []receivedBytes{now}}
+		h := &hedge{contention: contention{start, remaining + now.first, remaining + now.next}}
+		if test.timeLeft > 0 {
+			h.deadline = now.at.Add(test.timeLeft)
+		}
+		h.firstRemaining.Store(remaining)
+		h.remaining.Store(remaining)
+		if got := meter.delays(h); got != test.canceled {
+			t.Errorf("%s: delays = %v, want %v", test.name, got, test.canceled)
+		}
+	}
+}
+
 // The time before the hedge's response would lower its rate, and make it look slowed by the first attempt.
 func TestContentionStartsWhenBothResponsesArrive(t *testing.T) {
 	meter := bandwidthMeter{window: []receivedBytes{{at: time.Now()}}}

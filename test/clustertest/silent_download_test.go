@@ -65,6 +65,25 @@ func TestHedgesDownloadEndsOnlyIfItDelaysTheFirst(t *testing.T) {
 	}
 }
 
+// On this link, one copy arrives after about 24 s, and two after about 36 s.
+func TestDownloadOnASharedLinkMeetsItsDeadline(t *testing.T) {
+	for name, test := range map[string]struct{ timeout, secondFault time.Duration }{
+		"only one copy fits":             {timeout: 30 * time.Second},
+		"both fit, and the first stalls": {timeout: 40 * time.Second, secondFault: 20 * time.Second},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r, first := newDownloadRig(t, 250_000, 250_000, 0)
+			r.isShared.Store(true)
+			first.hold(backoff, backoff)
+			if test.secondFault > 0 {
+				time.AfterFunc(test.secondFault, func() { first.hold(30*time.Second, 30*time.Second) })
+			}
+			_, err := r.client.With(mpreg.Timeout(test.timeout)).Call(t.Context(), "report")
+			testkit.Must(t, err)
+		})
+	}
+}
+
 // TestHedgesDownloadOutlastsAShortStall has a stall that must not pass for a shared bottleneck.
 func TestHedgesDownloadOutlastsAShortStall(t *testing.T) {
 	for at := backoff; at < backoff+3*time.Second; at += 250 * time.Millisecond {
