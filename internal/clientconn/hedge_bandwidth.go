@@ -96,11 +96,17 @@ func (m *bandwidthMeter) delays(h *hedge) bool {
 	if !h.deadline.IsZero() {
 		secondsLeft = h.deadline.Sub(now.at).Seconds()
 	}
+	// A smaller share suggests that the first path has a limit of its own. Canceling is then riskier, so assume that the other
+	// responses on the next link end soon.
+	hasEqualShares := next <= maxImbalance*first
+	if !hasEqualShares {
+		hedgeSeconds = min(hedgeSeconds, float64(remaining)/next)
+	}
 	if secondsLeft < min(firstSeconds, hedgeSeconds) {
 		return true // with both copies, the call would fail
 	}
-	// Canceling can now only save time, so it must not cost the call. The first path may have a limit of its own, as an unequal
-	// share suggests, or fail again just before the end, so that a new hedge has to download everything.
+	// Canceling can now only save time, so it must not cost the call. The first link may fail again just before the end, so that
+	// a new hedge has to download everything.
 	worstSeconds := firstSeconds + maxSilence.Seconds() + float64(start.remaining)/rate
-	return next <= maxImbalance*first && worstSeconds < secondsLeft
+	return hasEqualShares && worstSeconds < secondsLeft
 }

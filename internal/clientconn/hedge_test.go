@@ -73,6 +73,21 @@ func TestHedgeIsKeptIfCancelingItMayCostTheCall(t *testing.T) {
 	}
 }
 
+// The next link is faster, but half of it goes to a response that may end soon.
+func TestHedgeBesideAnotherResponseIsKeptIfItsLinkIsFastEnough(t *testing.T) {
+	start := receivedBytes{at: time.Now()}
+	now := receivedBytes{start.at.Add(2 * time.Second), 800_000, 1_200_000}
+	meter := bandwidthMeter{peak: 1_000_000, window: []receivedBytes{now}}
+	for timeLeft, canceled := range map[time.Duration]bool{9 * time.Second: true, 11 * time.Second: false} {
+		h := &hedge{deadline: now.at.Add(timeLeft), contention: contention{start, 6_400_000, 6_600_000}}
+		h.firstRemaining.Store(6_000_000)
+		h.remaining.Store(6_000_000)
+		if got := meter.delays(h); got != canceled {
+			t.Errorf("with %v left, delays = %v, want %v", timeLeft, got, canceled)
+		}
+	}
+}
+
 // The time before the hedge's response would lower its rate, and make it look slowed by the first attempt.
 func TestContentionStartsWhenBothResponsesArrive(t *testing.T) {
 	meter := bandwidthMeter{window: []receivedBytes{{at: time.Now()}}}
