@@ -38,8 +38,8 @@ type hostReport struct {
 // hostReplies is the number of lines that a host prints: its URL, the confirmation of its reset, and its report.
 const hostReplies = 3
 
-// runHost is an application that embeds a node with default settings. A line of its input resets its counters, and it
-// reports at the end of that input.
+// runHost is an application that embeds a node, with default settings unless the workload has -buffer. A line of its input
+// resets its counters, and it reports at the end of that input.
 func runHost(w *workload) error {
 	if w.cache > 0 {
 		data, err := hostData(w.kind, w.bytes(w.cache))
@@ -55,7 +55,8 @@ func runHost(w *workload) error {
 	if err != nil {
 		return err
 	}
-	server, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithListener(listener), mpreg.WithLogger(slog.New(slog.NewTextHandler(os.Stderr, nil))))
+	server, err := mpreg.NewServer(mpreg.Config{SendBufferBytes: w.buffer},
+		mpreg.WithListener(listener), mpreg.WithLogger(slog.New(slog.NewTextHandler(os.Stderr, nil))))
 	if err != nil {
 		return err
 	}

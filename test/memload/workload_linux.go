@@ -11,8 +11,8 @@ import (
 type workload struct {
 	line, name string
 
-	kind                        string
-	limit, cache, soft, garbage int
+	kind                                string
+	limit, cache, soft, garbage, buffer int
 
 	traffic                                     string
 	n, rate, clients, size, items, upload, warm int
@@ -30,6 +30,7 @@ func parseWorkload(line string) (*workload, error) {
 	f.StringVar(&w.kind, "kind", "bytes", "that data: bytes, objects, untouched, mmap, or file (from $MEMLOAD_FILE)")
 	f.IntVar(&w.soft, "soft", 85, "GOMEMLIMIT as a percentage of the limit, or 0 for none")
 	f.IntVar(&w.garbage, "garbage", 0, "the host's own garbage, in MiB per second")
+	f.IntVar(&w.buffer, "buffer", 0, "the node's SendBufferBytes, which also fixes its receive buffers")
 	f.StringVar(&w.traffic, "traffic", "call", "call or stream")
 	f.IntVar(&w.n, "n", 100, "the number of calls")
 	f.IntVar(&w.rate, "rate", 0, "calls per second, or 0 for all at once")
