@@ -48,7 +48,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 	if !rt.Idempotent || rt.Receiver != nil || rt.Request.Input() != nil || isNodeSpecific(rt.Request) {
 		return c.sendOn(ctx, cl, rt)
 	}
-	rt.ctx, rt.sentAt, rt.hedge = ctx, time.Now(), nil
+	rt.ctx, rt.sentAt, rt.received, rt.hedge = ctx, time.Now(), cl.Link.BytesReceived(), nil
 	rt.Buffer.SetTag(rt)
 	response, err := c.sendOn(ctx, cl, rt)
 	rt.Buffer.SetTag(nil)
@@ -63,7 +63,8 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 // delay, and again whenever it has not responded to a probe within hedgeDelay.
 func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
 	for ; !isClosed(cl.ended); delay = hedgeDelay {
-		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived(), bandwidth: bandwidthMeter{first: cl}}
+		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
+		s.bandwidth = bandwidthMeter{first: cl, before: s.received}
 		cl.Link.Probe()
 		if s.outlasts(delay) {
 			s.hedge()
@@ -110,6 +111,7 @@ func (s *silence) hedge() {
 		ctx, cancel := context.WithCancel(rt.ctx)
 		h := &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
 		h.deadline, _ = ctx.Deadline()
+		h.earlierRate = s.bandwidth.earlierRate(rt)
 		if rt.hedge == nil {
 			h.behindUntil = time.Now().Add(time.Since(rt.sentAt) - maxSilence)
 		} else { // after an earlier silence, the age of a request says nothing about its progress
@@ -173,7 +175,10 @@ type hedge struct {
 
 	// The bytes of a large response that the first attempt and the hedge have yet to receive; 0 unless it is arriving.
 	firstRemaining, remaining atomic.Int64
-	contention                contention // only for the bandwidthMeter
+
+	// These are only for the bandwidthMeter.
+	contention  contention
+	earlierRate float64
 
 	// These are set when done is closed.
 	response   *wire.Response // nil if there is none

@@ -27,6 +27,7 @@ const (
 // response delay the first. On separate paths, either copy may turn out to be the faster one.
 type bandwidthMeter struct {
 	first, next *clientLink
+	before      int64           // what the first link had received before its silence
 	window      []receivedBytes // the samples of the latest peakWindow
 	peak        float64         // of either link, in bytes per second
 }
@@ -52,7 +53,7 @@ func (b receivedBytes) ratesSince(earlier receivedBytes) (first, next float64) {
 // sample reads the counters of both links. It starts over if the client has a new link.
 func (m *bandwidthMeter) sample() {
 	if next := m.first.conn.current.Load(); next != m.next {
-		*m = bandwidthMeter{first: m.first, next: next}
+		*m = bandwidthMeter{first: m.first, next: next, before: m.before}
 	}
 	if m.next == nil {
 		return
@@ -63,6 +64,21 @@ func (m *bandwidthMeter) sample() {
 		first, next := now.ratesSince(m.window[0])
 		m.peak = max(m.peak, first, next)
 	}
+}
+
+// sharesPeak reports whether the rates of the two links are parts of a peak rate that one of them had alone.
+func sharesPeak(first, next, peak float64) bool {
+	return first+next <= maxSharedRate*peak && first >= minRecoveredRate*peak && next <= maxNextRate*peak
+}
+
+// earlierRate returns the bytes per second that a silent link has received since rt was sent, up to its last input. That
+// includes the function's run, so it may be far too low, which only keeps a hedge. It is 0 if the period was too short.
+func (m *bandwidthMeter) earlierRate(rt *RoundTrip) float64 {
+	period := m.first.Link.LastReceived().Sub(rt.sentAt)
+	if period < peakWindow {
+		return 0
+	}
+	return float64(m.before-rt.received) / period.Seconds()
 }
 
 // delays reports whether the first attempt of h would receive its response sooner without h than either does with it, and
@@ -80,7 +96,11 @@ func (m *bandwidthMeter) delays(h *hedge) bool {
 		return false
 	}
 	first, next := now.ratesSince(start.receivedBytes)
-	if first+next > maxSharedRate*m.peak || first < minRecoveredRate*m.peak || next > maxNextRate*m.peak {
+	// If the links began together, neither has been measured alone. The first was alone before its silence.
+	maxLead := (first+next)*peakWindow.Seconds() + link.LargeMessage // a response shows only after its first chunk
+	resumed := start.first - m.before - link.LargeMessage            // without what TCP has buffered during the silence
+	beganTogether := float64(max(resumed, start.next)) <= maxLead
+	if isShared := sharesPeak(first, next, m.peak) || beganTogether && sharesPeak(first, next, h.earlierRate); !isShared {
 		return false
 	}
 	// These are the rates of the two responses. Their links may carry others too.

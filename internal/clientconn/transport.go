@@ -31,7 +31,8 @@ type RoundTrip struct {
 	Idempotent bool         // the request may safely run twice
 	AnyNode    bool         // any node can respond for the whole cluster
 
-	ctx    context.Context // of the pending attempt, if that may be hedged
-	sentAt time.Time       // of that attempt
-	hedge  *hedge          // of that attempt; nil unless its link has gone silent
+	ctx      context.Context // of the pending attempt, if that may be hedged
+	sentAt   time.Time       // of that attempt
+	received int64           // the bytes that its link had received by then
+	hedge    *hedge          // of that attempt; nil unless its link has gone silent
 }

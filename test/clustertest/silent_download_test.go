@@ -65,6 +65,42 @@ func TestHedgesDownloadEndsOnlyIfItDelaysTheFirst(t *testing.T) {
 	}
 }
 
+// The hedge's response begins before or with the recovery of the first. If they begin together, only the rate before the
+// silence can tell a shared network from separate ones.
+func TestHedgesDownloadMayBeginWithTheRecovery(t *testing.T) {
+	const rate = 250_000
+	for secondRun := time.Duration(0); secondRun <= 1500*time.Millisecond; secondRun += 250 * time.Millisecond {
+		for name, shared := range map[string]bool{"shared": true, "separate": false} {
+			inBubble(t, name+"/"+secondRun.String(), func(t *testing.T) {
+				r, first := newDownloadRig(t, rate, rate, secondRun)
+				r.isShared.Store(shared)
+				time.AfterFunc(lead, func() { first.hold(backoff, backoff) })
+				_, err := r.client.Call(t.Context(), "report")
+				testkit.Must(t, err)
+				if got := r.latest.Load().received.Load(); shared != (got <= reportSize/3) {
+					t.Errorf("the hedge has received %d of %d bytes", got, reportSize)
+				}
+			})
+		}
+	}
+}
+
+// The first path recovers at half of its rate, which looks like sharing. But the hedge has been alone, and no faster.
+func TestHedgeThatWasAloneOutweighsTheRateBeforeTheSilence(t *testing.T) {
+	inBubble(t, "separate paths", func(t *testing.T) {
+		r, first := newDownloadRig(t, 500_000, 250_000, 0)
+		time.AfterFunc(lead, func() {
+			first.hold(backoff, backoff)
+			first.ownBytesPerSecond.Store(250_000)
+		})
+		_, err := r.client.Call(t.Context(), "report")
+		testkit.Must(t, err)
+		if got := r.latest.Load().received.Load(); got < reportSize/2 {
+			t.Errorf("the hedge has received only %d of %d bytes", got, reportSize)
+		}
+	})
+}
+
 // On this link, one copy arrives after about 24 s, and two after about 36 s.
 func TestDownloadOnASharedLinkMeetsItsDeadline(t *testing.T) {
 	for name, test := range map[string]struct{ timeout, secondFault time.Duration }{
