@@ -14,6 +14,9 @@ const (
 	// minContention is how long two links must have carried the same response before their rates are compared.
 	minContention = time.Second
 
+	// rampUpTime replaces minContention if both links have just begun, because TCP takes a while to reach their full rates.
+	rampUpTime = 4 * time.Second
+
 	// Two links count as sharing a bottleneck if their rates meet these bounds, as multiples of the peak rate of either.
 	maxSharedRate    = 1.25 // of both together
 	minRecoveredRate = 0.35 // a slower link adds too little to the total to tell
@@ -81,6 +84,17 @@ func (m *bandwidthMeter) earlierRate(rt *RoundTrip) float64 {
 	return float64(m.before-rt.received) / period.Seconds()
 }
 
+// seemsShared reports whether two links that began together, so that neither has been measured alone, share the rate that the
+// first had before its silence. That is weaker evidence than a peak, because the path may have changed.
+func (m *bandwidthMeter) seemsShared(h *hedge, now receivedBytes) bool {
+	start := h.contention.receivedBytes
+	first, next := now.ratesSince(start)
+	maxLead := (first+next)*peakWindow.Seconds() + link.LargeMessage // a response shows only after its first chunk
+	resumed := start.first - m.before - link.LargeMessage            // without what TCP has buffered during the silence
+	beganTogether := float64(max(resumed, start.next)) <= maxLead
+	return beganTogether && now.at.Sub(start.at) >= rampUpTime && sharesPeak(first, next, h.earlierRate)
+}
+
 // delays reports whether the first attempt of h would receive its response sooner without h than either does with it, and
 // whether that is worth the risk of canceling h.
 func (m *bandwidthMeter) delays(h *hedge) bool {
@@ -96,11 +110,8 @@ func (m *bandwidthMeter) delays(h *hedge) bool {
 		return false
 	}
 	first, next := now.ratesSince(start.receivedBytes)
-	// If the links began together, neither has been measured alone. The first was alone before its silence.
-	maxLead := (first+next)*peakWindow.Seconds() + link.LargeMessage // a response shows only after its first chunk
-	resumed := start.first - m.before - link.LargeMessage            // without what TCP has buffered during the silence
-	beganTogether := float64(max(resumed, start.next)) <= maxLead
-	if isShared := sharesPeak(first, next, m.peak) || beganTogether && sharesPeak(first, next, h.earlierRate); !isShared {
+	isShared := sharesPeak(first, next, m.peak)
+	if !isShared && !m.seemsShared(h, now) {
 		return false
 	}
 	// These are the rates of the two responses. Their links may carry others too.
@@ -117,13 +128,13 @@ func (m *bandwidthMeter) delays(h *hedge) bool {
 		secondsLeft = h.deadline.Sub(now.at).Seconds()
 	}
 	// A smaller share suggests that the first path has a limit of its own. Canceling is then riskier, so assume that the other
-	// responses on the next link end soon.
+	// responses on the next link end soon, and that the hedge's next chunk is almost complete.
 	hasEqualShares := next <= maxImbalance*first
 	if !hasEqualShares {
-		hedgeSeconds = min(hedgeSeconds, float64(remaining)/next)
+		hedgeSeconds = min(hedgeSeconds, float64(remaining-link.LargeMessage)/next)
 	}
 	if secondsLeft < min(firstSeconds, hedgeSeconds) {
-		return true // with both copies, the call would fail
+		return isShared // with both copies, the call would fail, unless the paths are separate and one gets faster
 	}
 	// Canceling can now only save time, so it must not cost the call. The first link may fail again just before the end, so that
 	// a new hedge has to download everything.

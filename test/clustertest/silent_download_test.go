@@ -101,6 +101,28 @@ func TestHedgeThatWasAloneOutweighsTheRateBeforeTheSilence(t *testing.T) {
 	})
 }
 
+// The first path recovers at a lower rate just as the hedge's response begins, on a path of its own. Only the hedge is in time.
+func TestHedgeThatBeginsWithTheRecoveryMeetsTheDeadline(t *testing.T) {
+	for name, test := range map[string]struct {
+		recovered, hedge, hedgeLater int64
+		timeout                      time.Duration
+	}{
+		"steady rates":        {100_000, 170_000, 170_000, 34 * time.Second},
+		"the hedge speeds up": {125_000, 125_000, 250_000, 30 * time.Second},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			r, first := newDownloadRig(t, 250_000, test.hedge, 900*time.Millisecond)
+			time.AfterFunc(lead, func() {
+				first.hold(backoff, backoff)
+				first.ownBytesPerSecond.Store(test.recovered)
+			})
+			time.AfterFunc(lead+backoff+1500*time.Millisecond, func() { r.bytesPerSecond.Store(test.hedgeLater) })
+			_, err := r.client.With(mpreg.Timeout(test.timeout)).Call(t.Context(), "report")
+			testkit.Must(t, err)
+		})
+	}
+}
+
 // On this link, one copy arrives after about 24 s, and two after about 36 s.
 func TestDownloadOnASharedLinkMeetsItsDeadline(t *testing.T) {
 	for name, test := range map[string]struct{ timeout, secondFault time.Duration }{
