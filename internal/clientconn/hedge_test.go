@@ -78,12 +78,43 @@ func TestHedgeBesideAnotherResponseIsKeptIfItsLinkIsFastEnough(t *testing.T) {
 	start := receivedBytes{at: time.Now()}
 	now := receivedBytes{start.at.Add(2 * time.Second), 800_000, 1_200_000}
 	meter := bandwidthMeter{peak: 1_000_000, window: []receivedBytes{now}}
-	for timeLeft, canceled := range map[time.Duration]bool{9 * time.Second: true, 11 * time.Second: false} {
+	const justEnough = 9950 * time.Millisecond // if the hedge's next chunk is almost complete
+	for timeLeft, canceled := range map[time.Duration]bool{9 * time.Second: true, justEnough: false, 11 * time.Second: false} {
 		h := &hedge{deadline: now.at.Add(timeLeft), contention: contention{start, 6_400_000, 6_600_000}}
 		h.firstRemaining.Store(6_000_000)
 		h.remaining.Store(6_000_000)
 		if got := meter.delays(h); got != canceled {
 			t.Errorf("with %v left, delays = %v, want %v", timeLeft, got, canceled)
+		}
+	}
+}
+
+// Neither link has been alone since the silence, and each has half of the earlier rate. Either response needs about 10 s more.
+func TestRateBeforeTheSilenceIsWeakEvidence(t *testing.T) {
+	const rate, remaining = 1_000_000, 5_000_000
+	for name, test := range map[string]struct {
+		seconds, resumed int64         // of the contention, and the bytes of the first link before it
+		timeLeft         time.Duration // 0 without a deadline
+		canceled         bool
+	}{
+		"no deadline":           {seconds: 4, canceled: true},
+		"still ramping up":      {seconds: 3},
+		"neither copy in time":  {seconds: 4, timeLeft: 8 * time.Second},
+		"TCP has buffered data": {seconds: 4, resumed: 600_000, canceled: true},
+		"the first was alone":   {seconds: 4, resumed: rate},
+	} {
+		start := receivedBytes{at: time.Now(), first: test.resumed}
+		each := test.seconds * rate / 2
+		now := receivedBytes{start.at.Add(time.Duration(test.seconds) * time.Second), start.first + each, each}
+		meter := bandwidthMeter{peak: rate / 2, window: []receivedBytes{now}}
+		h := &hedge{earlierRate: rate, contention: contention{start, remaining + each, remaining + each}}
+		if test.timeLeft > 0 {
+			h.deadline = now.at.Add(test.timeLeft)
+		}
+		h.firstRemaining.Store(remaining)
+		h.remaining.Store(remaining)
+		if got := meter.delays(h); got != test.canceled {
+			t.Errorf("%s: delays = %v, want %v", name, got, test.canceled)
 		}
 	}
 }
