@@ -72,8 +72,10 @@ func (a *alarm) hasRecovered(now time.Time, w *window, c condition) bool {
 		if latest.Part > 0 && now.Sub(w.intervals[i].end) < quietTimeout {
 			quiet = false
 		}
-		expected := min(a.calls.Minus(latest).Ratio(), maxExpected)
-		if latest.Ratio() < min(expected, c.threshold.Ratio) && latest.Evidence(expected) >= c.threshold.RecoveryEvidence {
+		earlier := a.calls.Minus(latest)
+		expected := min(earlier.Ratio(), maxExpected)
+		isBetter := latest.Ratio() < min(expected, c.threshold.Ratio) && latest.Evidence(expected) >= c.threshold.RecoveryEvidence
+		if isBetter && latest.EvidenceOfChange(earlier) >= c.threshold.ChangeEvidence {
 			return true
 		}
 	}
