@@ -11,10 +11,6 @@ type Threshold struct {
 
 	// RecoveryEvidence is the evidence that ends a problem. Where few calls are affected, evidence takes long to collect.
 	RecoveryEvidence float64
-
-	// ChangeEvidence is the [Share.EvidenceOfChange] that a recovery needs too. Without it, a burst of bad luck can pass for
-	// a worse problem, and the usual calls after it for a repair.
-	ChangeEvidence float64
 }
 
 // Sustained returns the threshold that a problem must keep exceeding, once it has exceeded t.
@@ -29,7 +25,7 @@ var (
 
 	// CriticalThreshold makes errors of either kind an outage. Its RecoveryEvidence is high, so that a few lucky calls do
 	// not lower the severity. An outage also ends when the errors have recovered by ErrorThreshold.
-	CriticalThreshold = Threshold{Ratio: 0.25, Evidence: 6, RecoveryEvidence: 24, ChangeEvidence: 12}
+	CriticalThreshold = Threshold{Ratio: 0.25, Evidence: 6, RecoveryEvidence: 24}
 
 	// SlowThreshold applies to [SlowCalls]. It is high, because a batch job may add many long calls without delaying others.
 	SlowThreshold = Threshold{Ratio: 2.0 / 3, Evidence: 5, RecoveryEvidence: 8}

@@ -22,10 +22,6 @@ type alarm struct {
 	since   time.Time    // the start of the first affected interval; zero while the alarm is clear
 	calls   health.Share // all calls from then on
 	cleared time.Time    // the intervals up to this time belong to an earlier alarm
-
-	// improved is set once the calls have seemed to recover, but without enough evidence of a change. That evidence does not
-	// grow with time, because the calls that leave the window dilute the earlier ones. So the average of all calls decides.
-	improved bool
 }
 
 func (a *alarm) raised() bool { return !a.since.IsZero() }
@@ -64,7 +60,6 @@ func (a *alarm) raiseIfExceeded(now time.Time, w *window, c condition) {
 }
 
 // hasRecovered reports whether the latest calls are below the threshold, and clearly better than the alarm's earlier ones.
-// It also sets a.improved.
 func (a *alarm) hasRecovered(now time.Time, w *window, c condition) bool {
 	const (
 		maxExpected = 0.998 // so that it takes two successes to end an outage
@@ -77,14 +72,10 @@ func (a *alarm) hasRecovered(now time.Time, w *window, c condition) bool {
 		if latest.Part > 0 && now.Sub(w.intervals[i].end) < quietTimeout {
 			quiet = false
 		}
-		earlier := a.calls.Minus(latest)
-		expected := min(earlier.Ratio(), maxExpected)
-		isBetter := latest.Ratio() < min(expected, c.threshold.Ratio) && latest.Evidence(expected) >= c.threshold.RecoveryEvidence
-		a.improved = a.improved || isBetter
-		if isBetter && latest.EvidenceOfChange(earlier) >= c.threshold.ChangeEvidence {
+		expected := min(a.calls.Minus(latest).Ratio(), maxExpected)
+		if latest.Ratio() < min(expected, c.threshold.Ratio) && latest.Evidence(expected) >= c.threshold.RecoveryEvidence {
 			return true
 		}
 	}
-	average := a.calls.Ratio()
-	return quiet || average < falseAlarm*c.threshold.Ratio || a.improved && average < c.threshold.Ratio
+	return quiet || a.calls.Ratio() < falseAlarm*c.threshold.Ratio
 }
