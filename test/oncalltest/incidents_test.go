@@ -62,7 +62,7 @@ var incidents = []scenario{
 		serve: faulty(func(_ context.Context, w *world, _ int) error {
 			return either(w.chance(0.7), errors.New("mail server: try again later"), nil)
 		})},
-	{name: "just-critical", healthy: 3 * minute, first: "^get fails", run: users, serve: failsAt(0.3, errors.New("deadlock detected"))},
+	{name: "just-critical", healthy: 3 * minute, first: "^get fails", run: pinnedUsers, serve: failsAt(0.3, errors.New("deadlock detected"))},
 	{name: "few-faults", nodes: 5, healthy: 3 * minute, first: "^get fails", run: users,
 		serve: behindGateways(failsAt(0.05, mpreg.Errorf(mpreg.Unavailable, "too many connections")))},
 	{name: "slow-without-timeouts", healthy: 3 * minute, first: "^get is slower", run: shoppers,

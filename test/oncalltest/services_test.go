@@ -2,6 +2,7 @@ package oncalltest_test
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -17,6 +18,16 @@ func get(f func(ctx context.Context, w *world, node, id int) (string, error)) fu
 var plain = get(func(ctx context.Context, w *world, _, id int) (string, error) { return w.answer(ctx, id, 20*ms, 0.02) })
 
 func users(w *world) { w.load("get", 2*second, steady(3)) }
+
+// pinnedUsers is like users, but the seed also chooses the node of each call. A node's own choice is not repeatable, and
+// near a threshold it decides whether the errors that one node sees make a problem's severity fall by chance.
+func pinnedUsers(w *world) {
+	w.arrive(steady(3), func(ctx context.Context, c *mpreg.Client) error {
+		node := mpreg.OnNode(fmt.Sprint("node-", w.id()%defaultNodes))
+		_, err := c.With(mpreg.Timeout(2*second), node).Call(ctx, "get", w.id())
+		return err
+	})
+}
 
 // faulty is plain, except during the incident.
 func faulty(f func(ctx context.Context, w *world, node int) error) func(*world, int, *mpreg.Server) {

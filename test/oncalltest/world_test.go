@@ -78,12 +78,11 @@ func (w *world) arrive(rate func() float64, call func(context.Context, *mpreg.Cl
 		clients = append(clients, w.ClientOf([]int{i, (i + 1) % 3, (i + 2) % 3}, quiet))
 	}
 	w.tasks.Go(func() {
-		for {
-			gap := -math.Log(1-w.uniform()) / rate()
-			if !w.wait(time.Duration(min(gap, 5) * float64(second))) {
-				return
-			}
-			if gap < 5 {
+		nextGap := func() float64 { return -math.Log(1-w.uniform()) / rate() }
+		for gap := nextGap(); w.wait(time.Duration(min(gap, 5) * float64(second))); {
+			due := gap < 5
+			gap = nextGap() // before the call starts, which would race with it for the next random number
+			if due {
 				w.tasks.Go(func() {
 					w.calls.Add(1)
 					if err := call(w.ctx, clients[w.id()%3]); err != nil && w.ctx.Err() == nil {
