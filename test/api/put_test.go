@@ -88,4 +88,13 @@ func TestPutInvalidPath(t *testing.T) {
 	if _, err := c.Do(t.Context(), r); !errors.Is(err, mpreg.InvalidArgument) {
 		t.Errorf("two results for a place: %v", err)
 	}
+	for place, want := range map[string]string{"/args/1/image": "inside another command's result", "/args/10/image": "is nil"} {
+		r = mpreg.NewRequest()
+		args := make([]any, 11)
+		args[1] = r.Add("echo", putOptions{})
+		r.Add("echo", args...).Put(place, r.Add("echo", 1))
+		if _, err := c.Do(t.Context(), r); !errors.Is(err, mpreg.InvalidArgument) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", place, err, want)
+		}
+	}
 }
