@@ -43,7 +43,11 @@ func (s *session) beginDownload(h wire.FrameHeader) link.Upload {
 
 // Rejected implements [link.Meter]. It reports the error of an upload that exceeded a limit and was discarded.
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
-	s.protocol.discard(kind, head, rpcerr.From(cause))
+	e := rpcerr.From(cause)
+	if e.LacksMemory() {
+		s.link.LimitReceiveBuffer()
+	}
+	s.protocol.discard(kind, head, e)
 }
 
 // Queued implements [link.Meter]. It records that the bytes copied into the link's write queue have changed by delta.

@@ -1,0 +1,125 @@
+package link
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/mpreg/mpreg/internal/testkit"
+)
+
+// A receiver is the accepted end of a connection whose buffer has grown, as after a fast upload.
+type receiver struct {
+	*net.TCPConn
+	fd int
+}
+
+// newReceiver returns a receiver that has at least this many unread bytes.
+func newReceiver(t *testing.T, unread int) receiver {
+	t.Helper()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	testkit.Must(t, err)
+	defer l.Close()
+	sender, err := net.Dial("tcp", l.Addr().String())
+	testkit.Must(t, err)
+	t.Cleanup(func() { sender.Close() })
+	var r receiver
+	r.TCPConn, err = l.AcceptTCP()
+	testkit.Must(t, err)
+	t.Cleanup(func() { r.Close() })
+	testkit.Must(t, bareSocket(r.TCPConn).Control(func(fd uintptr) { r.fd = int(fd) }))
+	if _, err := unix.GetsockoptInt(r.fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil {
+		t.Skip("the kernel cannot undo a limit:", err)
+	}
+	restoreReceiveBuffer(uintptr(r.fd), 1<<20)
+	if r.option(t, unix.SO_RCVBUF) < 1<<20 {
+		t.Skip("net.ipv4.tcp_rmem keeps the buffer small")
+	}
+	testkit.Must(t, sender.SetWriteDeadline(time.Now().Add(time.Minute)))
+	_, err = sender.Write(make([]byte, unread))
+	testkit.Must(t, err)
+	testkit.Eventually(t, "the data arrives", func() bool {
+		n, _ := unix.IoctlGetUint32(r.fd, unix.SIOCINQ)
+		return int(n) >= unread
+	})
+	return r
+}
+
+func (r receiver) option(t *testing.T, name int) int {
+	t.Helper()
+	value, err := unix.GetsockoptInt(r.fd, unix.SOL_SOCKET, name)
+	testkit.Must(t, err)
+	return value
+}
+
+func linkOn(c net.Conn, sendBuffer int) *Link {
+	return &Link{endpoint: endpoint{cfg: Config{SendBuffer: sendBuffer}, conn: &conn{raw: c}}}
+}
+
+func TestReceiveLimitLastsWhileItIsRenewed(t *testing.T) {
+	r := newReceiver(t, 2*limitedReceiveBuffer)
+	testkit.Must(t, r.SetWriteBuffer(64<<10))
+	synctest.Test(t, func(t *testing.T) {
+		l := linkOn(tls.Server(r.TCPConn, nil), 0)
+		for range 2 {
+			size, locks := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)
+			for i := range 3 {
+				l.LimitReceiveBuffer()
+				testkit.Pass(receiveLimitPeriod - time.Millisecond)
+				if got := r.option(t, unix.SO_RCVBUF); got > 2*limitedReceiveBuffer {
+					t.Errorf("after %d renewals: the buffer has %d bytes, want at most %d", i, got, 2*limitedReceiveBuffer)
+				}
+			}
+			testkit.Pass(time.Millisecond)
+			synctest.Wait()
+			gotSize, gotLocks, mark := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK), r.option(t, unix.SO_RCVLOWAT)
+			if gotSize < min(size, 1<<20) || gotLocks != locks || mark != 1 {
+				t.Errorf("afterwards: got %d bytes, locks %b and a low-water mark of %d, want %d, %b and 1", gotSize, gotLocks, mark, size, locks)
+			}
+		}
+	})
+}
+
+func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
+	for name, test := range map[string]struct{ unread, sendBuffer, fixed int }{
+		"the link keeps up":   {unread: limitedReceiveBuffer},
+		"left to the system":  {unread: 2 * limitedReceiveBuffer, sendBuffer: -1},
+		"a size from the app": {unread: 2 * limitedReceiveBuffer, fixed: 100 << 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newReceiver(t, test.unread)
+			if test.fixed > 0 {
+				testkit.Must(t, r.SetReadBuffer(test.fixed))
+			}
+			state := func() [2]int { return [2]int{r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)} }
+			synctest.Test(t, func(t *testing.T) {
+				want := state()
+				linkOn(r.TCPConn, test.sendBuffer).LimitReceiveBuffer()
+				during := state()
+				testkit.Pass(receiveLimitPeriod)
+				synctest.Wait()
+				if after := state(); during != want || after != want {
+					t.Errorf("got the size and locks %v, and then %v, want %v", during, after, want)
+				}
+			})
+		})
+	}
+}
+
+func TestReceiveLimitEndsAfterItsSocketHasClosed(t *testing.T) {
+	r := newReceiver(t, 2*limitedReceiveBuffer)
+	synctest.Test(t, func(t *testing.T) {
+		l := linkOn(r.TCPConn, 0)
+		l.LimitReceiveBuffer()
+		r.Close()
+		testkit.Pass(receiveLimitPeriod)
+		synctest.Wait()
+		if l.LimitReceiveBuffer(); l.receiveLimit.expiry != nil {
+			t.Error("the limit of a closed socket still has a timer")
+		}
+	})
+}
