@@ -111,7 +111,7 @@ func (s *silence) hedge() {
 		ctx, cancel := context.WithCancel(rt.ctx)
 		h := &hedge{request: *rt.Request, cancel: cancel, done: make(chan struct{})}
 		h.deadline, _ = ctx.Deadline()
-		h.earlierRate = s.bandwidth.earlierRate(rt)
+		h.earlierRate = s.bandwidth.earlierRate(rt, s.link.Link.LastReceived())
 		if rt.hedge == nil {
 			h.behindUntil = time.Now().Add(time.Since(rt.sentAt) - maxSilence)
 		} else { // after an earlier silence, the age of a request says nothing about its progress

@@ -76,8 +76,8 @@ func sharesPeak(first, next, peak float64) bool {
 
 // earlierRate returns the bytes per second that a silent link has received since rt was sent, up to its last input. That
 // includes the function's run, so it may be far too low, which only keeps a hedge. It is 0 if the period was too short.
-func (m *bandwidthMeter) earlierRate(rt *RoundTrip) float64 {
-	period := m.first.Link.LastReceived().Sub(rt.sentAt)
+func (m *bandwidthMeter) earlierRate(rt *RoundTrip, lastInput time.Time) float64 {
+	period := lastInput.Sub(rt.sentAt)
 	if period < peakWindow {
 		return 0
 	}

@@ -119,6 +119,16 @@ func TestRateBeforeTheSilenceIsWeakEvidence(t *testing.T) {
 	}
 }
 
+func TestEarlierRateCoversOnlyTheRequest(t *testing.T) {
+	meter := bandwidthMeter{before: 9_000_000}
+	rt := &RoundTrip{sentAt: time.Now(), received: 1_000_000}
+	for period, want := range map[time.Duration]float64{4 * time.Second: 2_000_000, peakWindow - 1: 0} {
+		if got := meter.earlierRate(rt, rt.sentAt.Add(period)); got != want {
+			t.Errorf("over %v: got %v bytes per second, want %v", period, got, want)
+		}
+	}
+}
+
 // The time before the hedge's response would lower its rate, and make it look slowed by the first attempt.
 func TestContentionStartsWhenBothResponsesArrive(t *testing.T) {
 	meter := bandwidthMeter{window: []receivedBytes{{at: time.Now()}}}
