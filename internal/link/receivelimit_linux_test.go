@@ -35,7 +35,9 @@ func newReceiver(t *testing.T, unread int) receiver {
 	if _, err := unix.GetsockoptInt(r.fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil {
 		t.Skip("the kernel cannot undo a limit:", err)
 	}
-	restoreReceiveBuffer(uintptr(r.fd), 1<<20)
+	for _, mark := range []int{1 << 20, 1} { // enlarges the buffer, and keeps autotuning on
+		testkit.Must(t, unix.SetsockoptInt(r.fd, unix.SOL_SOCKET, unix.SO_RCVLOWAT, mark))
+	}
 	if r.option(t, unix.SO_RCVBUF) < 1<<20 {
 		t.Skip("net.ipv4.tcp_rmem keeps the buffer small")
 	}
