@@ -121,8 +121,13 @@ func withNull(v codec.Value, path []string) (codec.Value, error) {
 	object := codec.Raw(v.Codec(), v.Bytes()[span.Start:span.End])
 	members := make(map[string]codec.Value)
 	if object.Decode(&members) != nil {
+		var elements []codec.Value
+		if _, err := strconv.Atoi(last); err == nil && object.Decode(&elements) == nil {
+			return v, fmt.Errorf("index %s is out of range for a list of length %d; Put does not append", last, len(elements))
+		}
 		if len(around) == 0 {
-			return v, errors.New("argument is not an object; to set a keyword, end the arguments with mpreg.Kwargs{}")
+			return v, errors.New(`argument is not an object; for another argument, use a pointer such as "/args/0/id"; ` +
+				"to set a keyword, end the arguments with mpreg.Kwargs{}")
 		}
 		return v, fmt.Errorf("no object at %q; if that is an empty field with omitempty or omitzero, put the whole field instead",
 			plan.FormatPointer(around...))

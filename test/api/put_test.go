@@ -64,7 +64,8 @@ func TestPutInvalidPath(t *testing.T) {
 		"/args":           "want the name of a field",
 		"/locs/0":         "pointer must begin with",
 		"/kwargs/a/b":     `keyword argument "a" does not exist`,
-		"/args/0/sizes/7": `no object at "/sizes"`,
+		"/args/0/sizes/7": "index 7 is out of range for a list of length 1",
+		"/args/0/sizes/x": `no object at "/sizes"`,
 		"/args/0/lang/x":  `no object at "/lang"`,
 		"/args/0/~2":      "",
 	} {
