@@ -2,6 +2,7 @@ package admission
 
 import (
 	"fmt"
+	"math"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -180,6 +181,19 @@ func (c *Controller) MayKeepLeases(size int64) bool {
 	}
 	ok, _ := c.fits(claim{size: size, held: size})
 	return ok
+}
+
+// SocketAllowance returns how many unread bytes the node's sockets may hold while it rejects work for lack of memory. It
+// is little, because the node cannot reject those bytes, and they multiply before a reading shows them.
+func (c *Controller) SocketAllowance() int64 {
+	if c.hard == nil {
+		return math.MaxInt64
+	}
+	r := c.hard.gauge.Read(c.footprint(), 0)
+	if r.Virtual { // a ulimit does not count sockets
+		return math.MaxInt64
+	}
+	return r.Negligible()
 }
 
 // mayAddOptional is the same rule for size more bytes that only improve throughput.

@@ -3,6 +3,7 @@ package admission_test
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -203,6 +204,17 @@ func TestOptionalMemoryLeavesAsMuchFree(t *testing.T) {
 		if got := c.TryAddOptional(nil, 1); got != want {
 			t.Errorf("with %d free bytes, a window grows: %v, want %v", free, got, want)
 		}
+	}
+}
+
+func TestSocketsMayHoldANegligiblePartOfTheLimit(t *testing.T) {
+	c, g := newLoadedController(t, mib, admission.ExplicitSettings{})
+	if got := c.SocketAllowance(); got != 20*mib {
+		t.Errorf("got %d bytes, want 20 MiB", got)
+	}
+	g.stale.Virtual = true
+	if ulimit, none := c.SocketAllowance(), newController(1, 1).SocketAllowance(); ulimit != math.MaxInt64 || none != math.MaxInt64 {
+		t.Errorf("got %d under a ulimit and %d without a limit, want no bound", ulimit, none)
 	}
 }
 

@@ -2,6 +2,7 @@ package link
 
 import (
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -14,50 +15,62 @@ const (
 	receiveLimitPeriod = time.Second
 )
 
-// A receiveLimit keeps a socket's receive buffer small for a time. The zero value is not in force.
+// An UnreadTotal is the sum of the unread bytes that [Link.LimitReceiveBuffer] has recently found in a node's sockets.
+type UnreadTotal struct{ bytes atomic.Int64 }
+
+// A receiveLimit is the state of [Link.LimitReceiveBuffer].
 type receiveLimit struct {
-	mu     sync.Mutex  // orders the changes of the socket's options, which never block
-	expiry *time.Timer // nil unless the limit is in force
-	until  time.Time
+	mu      sync.Mutex  // orders the changes of the socket's options, which never block
+	expiry  *time.Timer // nil unless there has been a call within receiveLimitPeriod
+	until   time.Time
+	unread  int64 // the socket's part of the UnreadTotal
+	earlier int   // the size of the buffer before it was limited, or 0 if it is not
 }
 
-// LimitReceiveBuffer makes the peer keep its backlog, if the link reads more slowly than the peer sends. It is for a
-// process that is short of memory: Linux would queue megabytes in each socket, and counts them toward a container's limit.
+// LimitReceiveBuffer makes the peer keep its backlog, if the sockets of total have more unread bytes than allowed. It is
+// for a process that is short of memory: Linux queues megabytes in each socket, and counts them toward a container's limit.
+// It is a last resort, because the socket drops the data in flight, and a distant peer loses much of its throughput.
+//
 // The limit ends receiveLimitPeriod after the last call. It applies only on Linux 5.14 and later, which can undo it, and
 // only to a buffer whose size the user has left to the default.
-func (l *Link) LimitReceiveBuffer() {
+func (l *Link) LimitReceiveBuffer(total *UnreadTotal, allowed int64) {
 	s, ok := innermost(l.conn.raw).(syscall.Conn)
 	if !ok || l.cfg.SendBuffer < 0 {
 		return
 	}
 	if socket, err := s.SyscallConn(); err == nil {
-		l.receiveLimit.extend(socket)
+		l.receiveLimit.renew(socket, total, allowed)
 	}
 }
 
-// extend puts the limit in force if the socket needs it, or prolongs it.
-func (r *receiveLimit) extend(socket syscall.RawConn) {
+func (r *receiveLimit) renew(socket syscall.RawConn, total *UnreadTotal, allowed int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.until = time.Now().Add(receiveLimitPeriod)
-	if r.expiry != nil {
-		return
-	}
 	_ = socket.Control(func(fd uintptr) { // fails only if the socket is closed
-		if earlier, ok := shrinkReceiveBuffer(fd, limitedReceiveBuffer); ok {
-			r.expiry = time.AfterFunc(receiveLimitPeriod, func() { r.expire(socket, earlier) })
+		unread := unreadBytes(fd)
+		sum := total.bytes.Add(unread - r.unread)
+		r.unread = unread
+		if r.earlier == 0 && sum > allowed && unread > limitedReceiveBuffer {
+			r.earlier = shrinkReceiveBuffer(fd, limitedReceiveBuffer)
+		}
+		r.until = time.Now().Add(receiveLimitPeriod)
+		if r.expiry == nil {
+			r.expiry = time.AfterFunc(receiveLimitPeriod, func() { r.expire(socket, total) })
 		}
 	})
 }
 
-// expire gives the buffer its earlier size again, unless the limit has been prolonged.
-func (r *receiveLimit) expire(socket syscall.RawConn, earlier int) {
+// expire undoes renew, unless that has been called again in the meantime.
+func (r *receiveLimit) expire(socket syscall.RawConn, total *UnreadTotal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if left := time.Until(r.until); left > 0 {
 		r.expiry.Reset(left)
 		return
 	}
-	r.expiry = nil
-	_ = socket.Control(func(fd uintptr) { restoreReceiveBuffer(fd, earlier) }) // fails only if the socket is closed
+	if r.earlier > 0 {
+		_ = socket.Control(func(fd uintptr) { restoreReceiveBuffer(fd, r.earlier) }) // fails only if the socket is closed
+	}
+	total.bytes.Add(-r.unread)
+	r.expiry, r.unread, r.earlier = nil, 0, 0
 }

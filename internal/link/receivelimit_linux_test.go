@@ -2,7 +2,9 @@ package link
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,11 +68,12 @@ func TestReceiveLimitLastsWhileItIsRenewed(t *testing.T) {
 	r := newReceiver(t, 2*limitedReceiveBuffer)
 	testkit.Must(t, r.SetWriteBuffer(64<<10))
 	synctest.Test(t, func(t *testing.T) {
+		var total UnreadTotal
 		l := linkOn(tls.Server(r.TCPConn, nil), 0)
 		for range 2 {
 			size, locks := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)
 			for i := range 3 {
-				l.LimitReceiveBuffer()
+				l.LimitReceiveBuffer(&total, 0)
 				testkit.Pass(receiveLimitPeriod - time.Millisecond)
 				if got := r.option(t, unix.SO_RCVBUF); got > 2*limitedReceiveBuffer {
 					t.Errorf("after %d renewals: the buffer has %d bytes, want at most %d", i, got, 2*limitedReceiveBuffer)
@@ -79,11 +82,59 @@ func TestReceiveLimitLastsWhileItIsRenewed(t *testing.T) {
 			testkit.Pass(time.Millisecond)
 			synctest.Wait()
 			gotSize, gotLocks, mark := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK), r.option(t, unix.SO_RCVLOWAT)
-			if gotSize < min(size, 1<<20) || gotLocks != locks || mark != 1 {
+			if gotSize < size&^1 || gotLocks != locks || mark != 1 {
 				t.Errorf("afterwards: got %d bytes, locks %b and a low-water mark of %d, want %d, %b and 1", gotSize, gotLocks, mark, size, locks)
 			}
 		}
 	})
+}
+
+func TestReceiveLimitBeginsWhenTheTotalIsTooHigh(t *testing.T) {
+	const each = 2 * limitedReceiveBuffer
+	receivers := []receiver{newReceiver(t, each), newReceiver(t, each), newReceiver(t, each)}
+	synctest.Test(t, func(t *testing.T) {
+		var total UnreadTotal
+		var links []*Link
+		for _, r := range receivers {
+			links = append(links, linkOn(r.TCPConn, 0))
+		}
+		try := func(i int, want bool) {
+			t.Helper()
+			links[i].LimitReceiveBuffer(&total, 2*each)
+			if got := receivers[i].option(t, unix.SO_BUF_LOCK)&receiveBufferLock != 0; got != want {
+				t.Errorf("socket %d, with a total of %d: limited = %v, want %v", i, total.bytes.Load(), got, want)
+			}
+		}
+		try(0, false)
+		try(0, false) // a socket counts once
+		try(1, false)
+		try(2, true)
+		try(0, true)
+		size := receivers[1].option(t, unix.SO_RCVBUF)
+		testkit.Pass(receiveLimitPeriod)
+		synctest.Wait()
+		if got := receivers[1].option(t, unix.SO_RCVBUF); got != size {
+			t.Errorf("a buffer that was never limited has changed from %d to %d bytes", size, got)
+		}
+		try(2, false) // the other sockets no longer count
+	})
+}
+
+// No test can lower net.core.rmem_max, so this one asks for more than that allows.
+func TestRestoredBufferExceedsTheMaximumOfItsOption(t *testing.T) {
+	r := newReceiver(t, 0)
+	testkit.Must(t, r.SetReadBuffer(1<<29))
+	capped := r.option(t, unix.SO_RCVBUF)
+	var least, initial, most int
+	setting, err := os.ReadFile("/proc/sys/net/ipv4/tcp_rmem")
+	testkit.Must(t, err)
+	if _, _ = fmt.Sscan(string(setting), &least, &initial, &most); most/2 <= capped {
+		t.Skip("autotuning gives little more than SO_RCVBUF")
+	}
+	restoreReceiveBuffer(uintptr(r.fd), most/2)
+	if size, mark := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_RCVLOWAT); size < most/2 || mark != 1 {
+		t.Errorf("got %d bytes and a low-water mark of %d, want %d and 1", size, mark, most/2)
+	}
 }
 
 func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
@@ -100,7 +151,7 @@ func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
 			state := func() [2]int { return [2]int{r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)} }
 			synctest.Test(t, func(t *testing.T) {
 				want := state()
-				linkOn(r.TCPConn, test.sendBuffer).LimitReceiveBuffer()
+				linkOn(r.TCPConn, test.sendBuffer).LimitReceiveBuffer(new(UnreadTotal), 0)
 				during := state()
 				testkit.Pass(receiveLimitPeriod)
 				synctest.Wait()
@@ -115,13 +166,14 @@ func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
 func TestReceiveLimitEndsAfterItsSocketHasClosed(t *testing.T) {
 	r := newReceiver(t, 2*limitedReceiveBuffer)
 	synctest.Test(t, func(t *testing.T) {
+		var total UnreadTotal
 		l := linkOn(r.TCPConn, 0)
-		l.LimitReceiveBuffer()
+		l.LimitReceiveBuffer(&total, 0)
 		r.Close()
 		testkit.Pass(receiveLimitPeriod)
 		synctest.Wait()
-		if l.LimitReceiveBuffer(); l.receiveLimit.expiry != nil {
-			t.Error("the limit of a closed socket still has a timer")
+		if l.LimitReceiveBuffer(&total, 0); l.receiveLimit.expiry != nil || total.bytes.Load() != 0 {
+			t.Error("a closed socket still has a timer, or a part of the total")
 		}
 	})
 }

@@ -45,7 +45,7 @@ func (s *session) beginDownload(h wire.FrameHeader) link.Upload {
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	e := rpcerr.From(cause)
 	if e.LacksMemory() {
-		s.link.LimitReceiveBuffer()
+		s.link.LimitReceiveBuffer(&s.manager.unread, s.manager.admission.SocketAllowance())
 	}
 	s.protocol.discard(kind, head, e)
 }
