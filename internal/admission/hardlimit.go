@@ -2,7 +2,6 @@ package admission
 
 import (
 	"fmt"
-	"math"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -184,16 +183,14 @@ func (c *Controller) MayKeepLeases(size int64) bool {
 }
 
 // SocketAllowance returns how many unread bytes the node's sockets may hold while it rejects work for lack of memory. It
-// is little, because the node cannot reject those bytes, and they multiply before a reading shows them.
-func (c *Controller) SocketAllowance() int64 {
+// is little, because the node cannot reject those bytes, and they multiply before a reading shows them. ok is false if they
+// count toward no limit.
+func (c *Controller) SocketAllowance() (bytes int64, ok bool) {
 	if c.hard == nil {
-		return math.MaxInt64
+		return 0, false
 	}
 	r := c.hard.gauge.Read(c.footprint(), 0)
-	if r.Virtual { // a ulimit does not count sockets
-		return math.MaxInt64
-	}
-	return r.Negligible()
+	return r.Negligible(), r.Sockets
 }
 
 // mayAddOptional is the same rule for size more bytes that only improve throughput.

@@ -3,7 +3,6 @@ package admission_test
 import (
 	"context"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -209,12 +208,12 @@ func TestOptionalMemoryLeavesAsMuchFree(t *testing.T) {
 
 func TestSocketsMayHoldANegligiblePartOfTheLimit(t *testing.T) {
 	c, g := newLoadedController(t, mib, admission.ExplicitSettings{})
-	if got := c.SocketAllowance(); got != 20*mib {
-		t.Errorf("got %d bytes, want 20 MiB", got)
+	g.stale.Sockets = true
+	if got, ok := c.SocketAllowance(); got != 20*mib || !ok {
+		t.Errorf("got %d bytes, %v, want 20 MiB", got, ok)
 	}
-	g.stale.Virtual = true
-	if ulimit, none := c.SocketAllowance(), newController(1, 1).SocketAllowance(); ulimit != math.MaxInt64 || none != math.MaxInt64 {
-		t.Errorf("got %d under a ulimit and %d without a limit, want no bound", ulimit, none)
+	if _, ok := newController(1, 1).SocketAllowance(); ok {
+		t.Error("got an allowance without a limit")
 	}
 }
 

@@ -2,7 +2,6 @@ package link
 
 import (
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -15,62 +14,87 @@ const (
 	receiveLimitPeriod = time.Second
 )
 
-// An UnreadTotal is the sum of the unread bytes that [Link.LimitReceiveBuffer] has recently found in a node's sockets.
-type UnreadTotal struct{ bytes atomic.Int64 }
-
-// A receiveLimit is the state of [Link.LimitReceiveBuffer].
-type receiveLimit struct {
-	mu      sync.Mutex  // orders the changes of the socket's options, which never block
-	expiry  *time.Timer // nil unless there has been a call within receiveLimitPeriod
-	until   time.Time
-	unread  int64 // the socket's part of the UnreadTotal
-	earlier int   // the size of the buffer before it was limited, or 0 if it is not
+// A ReceiveLimiter makes the peers of a process that is short of memory keep their own backlogs. Linux would queue megabytes
+// in each socket, and counts them toward a container's limit. A limit is a last resort, because the socket drops the data
+// in flight, and a distant peer loses much of its throughput.
+//
+// It works only on Linux 5.14 and later, which can undo a limit, and only on buffers whose size the user has left to the
+// default. The zero value is ready for use.
+type ReceiveLimiter struct {
+	mu      sync.Mutex // also orders the calls on the sockets, which never block
+	sockets map[*Link]*watchedSocket
+	unread  int64 // the sum over the sockets, each as of its latest measurement
 }
 
-// LimitReceiveBuffer makes the peer keep its backlog, if the sockets of total have more unread bytes than allowed. It is
-// for a process that is short of memory: Linux queues megabytes in each socket, and counts them toward a container's limit.
-// It is a last resort, because the socket drops the data in flight, and a distant peer loses much of its throughput.
-//
-// The limit ends receiveLimitPeriod after the last call. It applies only on Linux 5.14 and later, which can undo it, and
-// only to a buffer whose size the user has left to the default.
-func (l *Link) LimitReceiveBuffer(total *UnreadTotal, allowed int64) {
-	s, ok := innermost(l.conn.raw).(syscall.Conn)
+// A watchedSocket is that of a link that has been passed to Watch within receiveLimitPeriod.
+type watchedSocket struct {
+	syscall.RawConn
+	expiry  *time.Timer
+	until   time.Time
+	unread  int64
+	earlier int // the size of the buffer before it was limited, or 0 if it is not
+}
+
+// Watch counts the unread bytes of l for the next receiveLimitPeriod. If all watched links have more than allowed, and l has
+// a part in that, it limits the receive buffer of l for as long as that is watched.
+func (r *ReceiveLimiter) Watch(l *Link, allowed int64) {
+	conn, ok := innermost(l.conn.raw).(syscall.Conn)
 	if !ok || l.cfg.SendBuffer < 0 {
 		return
 	}
-	if socket, err := s.SyscallConn(); err == nil {
-		l.receiveLimit.renew(socket, total, allowed)
-	}
-}
-
-func (r *receiveLimit) renew(socket syscall.RawConn, total *UnreadTotal, allowed int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	_ = socket.Control(func(fd uintptr) { // fails only if the socket is closed
-		unread := unreadBytes(fd)
-		sum := total.bytes.Add(unread - r.unread)
-		r.unread = unread
-		if r.earlier == 0 && sum > allowed && unread > limitedReceiveBuffer {
-			r.earlier = shrinkReceiveBuffer(fd, limitedReceiveBuffer)
-		}
-		r.until = time.Now().Add(receiveLimitPeriod)
-		if r.expiry == nil {
-			r.expiry = time.AfterFunc(receiveLimitPeriod, func() { r.expire(socket, total) })
-		}
-	})
-}
-
-// expire undoes renew, unless that has been called again in the meantime.
-func (r *receiveLimit) expire(socket syscall.RawConn, total *UnreadTotal) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if left := time.Until(r.until); left > 0 {
-		r.expiry.Reset(left)
+	raw, err := conn.SyscallConn()
+	if err != nil {
 		return
 	}
-	if r.earlier > 0 {
-		_ = socket.Control(func(fd uintptr) { restoreReceiveBuffer(fd, r.earlier) }) // fails only if the socket is closed
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.sockets[l]
+	if s == nil {
+		s = &watchedSocket{RawConn: raw, expiry: time.AfterFunc(receiveLimitPeriod, func() { r.expire(l) })}
+		if r.sockets == nil {
+			r.sockets = make(map[*Link]*watchedSocket)
+		}
+		r.sockets[l] = s
 	}
-	total.bytes.Add(-r.unread)
-	r.expiry, r.unread, r.earlier = nil, 0, 0
+	s.until = time.Now().Add(receiveLimitPeriod)
+	r.measure(s)
+	if s.earlier == 0 && s.unread > limitedReceiveBuffer && r.exceeds(allowed) {
+		_ = s.Control(func(fd uintptr) { s.earlier = shrinkReceiveBuffer(fd, limitedReceiveBuffer) })
+	}
+}
+
+// exceeds reports whether the sockets have more unread bytes than allowed. A high sum may consist of backlogs that have
+// been read since, so exceeds measures again before it says so. The caller holds mu.
+func (r *ReceiveLimiter) exceeds(allowed int64) bool {
+	if r.unread <= allowed {
+		return false
+	}
+	for _, s := range r.sockets {
+		r.measure(s)
+	}
+	return r.unread > allowed
+}
+
+// measure updates the unread bytes of s. The caller holds mu.
+func (r *ReceiveLimiter) measure(s *watchedSocket) {
+	var unread int64 // stays 0 if the socket is closed, which is the only reason for Control to fail
+	_ = s.Control(func(fd uintptr) { unread = unreadBytes(fd) })
+	r.unread += unread - s.unread
+	s.unread = unread
+}
+
+// expire undoes Watch, unless that has been called again in the meantime.
+func (r *ReceiveLimiter) expire(l *Link) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.sockets[l]
+	if left := time.Until(s.until); left > 0 {
+		s.expiry.Reset(left)
+		return
+	}
+	if s.earlier > 0 {
+		_ = s.Control(func(fd uintptr) { restoreReceiveBuffer(fd, s.earlier) })
+	}
+	r.unread -= s.unread
+	delete(r.sockets, l)
 }

@@ -15,10 +15,14 @@ func unreadBytes(fd uintptr) int64 {
 // leaves alone, because that is fixed already, or because the kernel could not restore it.
 func shrinkReceiveBuffer(fd uintptr, bytes int) (earlier int) {
 	s := int(fd)
-	if locks, err := unix.GetsockoptInt(s, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil || locks&receiveBufferLock != 0 {
+	locks, err := unix.GetsockoptInt(s, unix.SOL_SOCKET, unix.SO_BUF_LOCK)
+	if err != nil || locks&receiveBufferLock != 0 {
 		return 0
 	}
-	earlier, err := unix.GetsockoptInt(s, unix.SOL_SOCKET, unix.SO_RCVBUF)
+	if unix.SetsockoptInt(s, unix.SOL_SOCKET, unix.SO_BUF_LOCK, locks) != nil { // an emulator may support only reading it
+		return 0
+	}
+	earlier, err = unix.GetsockoptInt(s, unix.SOL_SOCKET, unix.SO_RCVBUF)
 	if err != nil || unix.SetsockoptInt(s, unix.SOL_SOCKET, unix.SO_RCVBUF, bytes) != nil {
 		return 0
 	}

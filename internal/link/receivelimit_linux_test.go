@@ -3,6 +3,7 @@ package link
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"testing"
@@ -34,7 +35,7 @@ func newReceiver(t *testing.T, unread int) receiver {
 	testkit.Must(t, err)
 	t.Cleanup(func() { r.Close() })
 	testkit.Must(t, bareSocket(r.TCPConn).Control(func(fd uintptr) { r.fd = int(fd) }))
-	if _, err := unix.GetsockoptInt(r.fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK); err != nil {
+	if err := unix.SetsockoptInt(r.fd, unix.SOL_SOCKET, unix.SO_BUF_LOCK, 0); err != nil {
 		t.Skip("the kernel cannot undo a limit:", err)
 	}
 	for _, mark := range []int{1 << 20, 1} { // enlarges the buffer, and keeps autotuning on
@@ -68,19 +69,23 @@ func TestReceiveLimitLastsWhileItIsRenewed(t *testing.T) {
 	r := newReceiver(t, 2*limitedReceiveBuffer)
 	testkit.Must(t, r.SetWriteBuffer(64<<10))
 	synctest.Test(t, func(t *testing.T) {
-		var total UnreadTotal
+		var limiter ReceiveLimiter
 		l := linkOn(tls.Server(r.TCPConn, nil), 0)
 		for range 2 {
 			size, locks := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)
 			for i := range 3 {
-				l.LimitReceiveBuffer(&total, 0)
+				limiter.Watch(l, 0)
 				testkit.Pass(receiveLimitPeriod - time.Millisecond)
 				if got := r.option(t, unix.SO_RCVBUF); got > 2*limitedReceiveBuffer {
 					t.Errorf("after %d renewals: the buffer has %d bytes, want at most %d", i, got, 2*limitedReceiveBuffer)
 				}
 			}
+			testkit.Must(t, unix.SetsockoptInt(r.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP, limitedReceiveBuffer)) // as newer kernels may
 			testkit.Pass(time.Millisecond)
 			synctest.Wait()
+			if window, _ := unix.GetsockoptInt(r.fd, unix.IPPROTO_TCP, unix.TCP_WINDOW_CLAMP); window < size {
+				t.Errorf("afterwards: the window is limited to %d bytes, want %d", window, size)
+			}
 			gotSize, gotLocks, mark := r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK), r.option(t, unix.SO_RCVLOWAT)
 			if gotSize < size&^1 || gotLocks != locks || mark != 1 {
 				t.Errorf("afterwards: got %d bytes, locks %b and a low-water mark of %d, want %d, %b and 1", gotSize, gotLocks, mark, size, locks)
@@ -93,16 +98,16 @@ func TestReceiveLimitBeginsWhenTheTotalIsTooHigh(t *testing.T) {
 	const each = 2 * limitedReceiveBuffer
 	receivers := []receiver{newReceiver(t, each), newReceiver(t, each), newReceiver(t, each)}
 	synctest.Test(t, func(t *testing.T) {
-		var total UnreadTotal
+		var limiter ReceiveLimiter
 		var links []*Link
 		for _, r := range receivers {
 			links = append(links, linkOn(r.TCPConn, 0))
 		}
 		try := func(i int, want bool) {
 			t.Helper()
-			links[i].LimitReceiveBuffer(&total, 2*each)
+			limiter.Watch(links[i], 2*each)
 			if got := receivers[i].option(t, unix.SO_BUF_LOCK)&receiveBufferLock != 0; got != want {
-				t.Errorf("socket %d, with a total of %d: limited = %v, want %v", i, total.bytes.Load(), got, want)
+				t.Errorf("socket %d, with a total of %d: limited = %v, want %v", i, limiter.unread, got, want)
 			}
 		}
 		try(0, false)
@@ -117,6 +122,10 @@ func TestReceiveLimitBeginsWhenTheTotalIsTooHigh(t *testing.T) {
 			t.Errorf("a buffer that was never limited has changed from %d to %d bytes", size, got)
 		}
 		try(2, false) // the other sockets no longer count
+		try(1, false)
+		_, err := io.CopyN(io.Discard, receivers[1], each)
+		testkit.Must(t, err)
+		try(0, false) // nor do bytes that have been read
 	})
 }
 
@@ -151,7 +160,7 @@ func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
 			state := func() [2]int { return [2]int{r.option(t, unix.SO_RCVBUF), r.option(t, unix.SO_BUF_LOCK)} }
 			synctest.Test(t, func(t *testing.T) {
 				want := state()
-				linkOn(r.TCPConn, test.sendBuffer).LimitReceiveBuffer(new(UnreadTotal), 0)
+				new(ReceiveLimiter).Watch(linkOn(r.TCPConn, test.sendBuffer), 0)
 				during := state()
 				testkit.Pass(receiveLimitPeriod)
 				synctest.Wait()
@@ -166,14 +175,14 @@ func TestReceiveLimitLeavesOtherBuffersAlone(t *testing.T) {
 func TestReceiveLimitEndsAfterItsSocketHasClosed(t *testing.T) {
 	r := newReceiver(t, 2*limitedReceiveBuffer)
 	synctest.Test(t, func(t *testing.T) {
-		var total UnreadTotal
+		var limiter ReceiveLimiter
 		l := linkOn(r.TCPConn, 0)
-		l.LimitReceiveBuffer(&total, 0)
+		limiter.Watch(l, 0)
 		r.Close()
 		testkit.Pass(receiveLimitPeriod)
 		synctest.Wait()
-		if l.LimitReceiveBuffer(&total, 0); l.receiveLimit.expiry != nil || total.bytes.Load() != 0 {
-			t.Error("a closed socket still has a timer, or a part of the total")
+		if len(limiter.sockets) != 0 || limiter.unread != 0 {
+			t.Error("a closed socket is still watched, or still counts")
 		}
 	})
 }

@@ -23,6 +23,9 @@ type Limit struct {
 
 	// Virtual reports whether mapped memory counts even if it is not resident, as it does for a ulimit.
 	Virtual bool
+
+	// Sockets reports whether the kernel's socket buffers count, as they do in version 2 of cgroups.
+	Sockets bool
 }
 
 // unlimited is less than the number by which version 1 of cgroups says that there is no limit.
@@ -68,7 +71,7 @@ func Cgroups(root fs.FS) (limits []Limit) {
 // limits returns the limits from group up to the mount. A container may have its own group there, whatever its path is.
 func (h hierarchy) limits(root fs.FS, group string) (limits []Limit) {
 	for dir := path.Join(h.mount, path.Join("/", group)); strings.HasPrefix(dir, h.mount); dir = path.Dir(dir) {
-		l := Limit{Max: ReadNumber(root, path.Join(dir, h.limitFile), "")}
+		l := Limit{Max: ReadNumber(root, path.Join(dir, h.limitFile), ""), Sockets: slices.Contains(h.usage, "sock ")}
 		if l.Max <= 0 {
 			continue
 		}
@@ -108,7 +111,7 @@ type Allowance struct {
 	// has never touched, because those take no memory.
 	Available int64
 
-	Virtual bool // see Limit
+	Virtual, Sockets bool // see Limit
 
 	latest int64 // Available, by the latest reading alone; see after
 }
@@ -142,7 +145,7 @@ func tightest(limits []Limit, now runtimeStats) (least Allowance) {
 			available = max(available-l.Max/negligibleDivisor, l.Max)
 		}
 		if least.Limit == 0 || available < least.Available {
-			least = Allowance{Limit: l.Max, Available: available, Virtual: l.Virtual, latest: available}
+			least = Allowance{Limit: l.Max, Available: available, Virtual: l.Virtual, Sockets: l.Sockets, latest: available}
 		}
 	}
 	return least

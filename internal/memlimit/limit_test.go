@@ -60,6 +60,17 @@ func TestSettingReplacesTheLimit(t *testing.T) {
 	}
 }
 
+func TestOnlyVersion2OfCgroupsCountsSockets(t *testing.T) {
+	gib := &fstest.MapFile{Data: []byte("1073741824\n")}
+	v1 := fstest.MapFS{"proc/self/cgroup": {Data: []byte("4:memory:/\n")}, "sys/fs/cgroup/memory/memory.limit_in_bytes": gib}
+	v2 := fstest.MapFS{"proc/self/cgroup": {Data: []byte("0::/\n")}, "sys/fs/cgroup/memory.max": gib}
+	for a, want := range map[Allowance]bool{Find(v2, 0): true, Find(v1, 0): false, Find(v2, 64*mib): false} {
+		if got, _ := new(estimator).read(a, sample{}); got.Sockets != want {
+			t.Errorf("%+v: Sockets = %v, want %v", a, got.Sockets, want)
+		}
+	}
+}
+
 func TestUntouchedPagesMustLast(t *testing.T) {
 	allowance := func(available int64) Allowance { return Allowance{Limit: 100, Available: available, latest: available} }
 	a := allowance(90)

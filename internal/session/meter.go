@@ -44,8 +44,8 @@ func (s *session) beginDownload(h wire.FrameHeader) link.Upload {
 // Rejected implements [link.Meter]. It reports the error of an upload that exceeded a limit and was discarded.
 func (s *session) Rejected(kind link.Kind, head []byte, cause error) {
 	e := rpcerr.From(cause)
-	if e.LacksMemory() {
-		s.link.LimitReceiveBuffer(&s.manager.unread, s.manager.admission.SocketAllowance())
+	if allowed, ok := s.manager.admission.SocketAllowance(); ok && e.LacksMemory() {
+		s.manager.receiveLimiter.Watch(s.link, allowed)
 	}
 	s.protocol.discard(kind, head, e)
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/admission"
+	"github.com/mpreg/mpreg/internal/memlimit"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -34,21 +36,31 @@ func (s countedSocket) SyscallConn() (syscall.RawConn, error) {
 	return nil, errors.ErrUnsupported
 }
 
+type constantGauge memlimit.Reading
+
+func (g constantGauge) Read(int64, int64) memlimit.Reading { return g.Measure() }
+func (g constantGauge) Measure() memlimit.Reading          { return memlimit.Reading(g) }
+func (constantGauge) Recount()                             {}
+
 // The package link tests what the limit does to a socket, and the stage cgroups that the process survives.
 func TestOnlyLackOfMemoryLimitsAReceiveBuffer(t *testing.T) {
 	for name, test := range map[string]struct {
-		cfg     mpreg.Config
-		limited bool
+		free, maxInFlightBytes int64
+		countsSockets, limited bool
 	}{
-		"memory":           {mpreg.Config{MemoryLimitBytes: tinyLimit}, true},
-		"MaxInFlightBytes": {mpreg.Config{MemoryLimitBytes: -1, MaxInFlightBytes: 1 << 20}, false},
+		"a container":      {countsSockets: true, limited: true},
+		"another limit":    {},
+		"MaxInFlightBytes": {free: 1 << 40, maxInFlightBytes: 1 << 20, countsSockets: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tcp, err := net.Listen("tcp", "127.0.0.1:0")
 			testkit.Must(t, err)
 			listener := &socketCounter{Listener: tcp}
-			server, err := mpreg.NewServer(test.cfg, mpreg.WithListener(listener), mpreg.WithLogger(testkit.Quiet))
+			cfg := mpreg.Config{MemoryLimitBytes: -1, MaxInFlightBytes: test.maxInFlightBytes}
+			server, err := mpreg.NewServer(cfg, mpreg.WithListener(listener), mpreg.WithLogger(testkit.Quiet))
 			testkit.Must(t, err)
+			gauge := constantGauge{Limit: tinyLimit, Free: test.free, Unused: test.free, Sockets: test.countsSockets}
+			controllerOf(server).SetHardLimit(gauge, admission.ExplicitSettings{MaxLinks: true})
 			started := make(chan struct{})
 			server.MustRegister("block", func(ctx context.Context) { close(started); <-ctx.Done() })
 			server.MustRegister("upload", func(string) {})
