@@ -63,7 +63,7 @@ func (c *Conn) attempt(ctx context.Context, cl *clientLink, rt *RoundTrip) (*wir
 // delay, and again whenever it has not responded to a probe within hedgeDelay.
 func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
 	for ; !isClosed(cl.ended); delay = hedgeDelay {
-		s := &silence{link: cl, replies: cl.Link.Replies(), received: cl.Link.BytesReceived()}
+		s := &silence{link: cl, pongs: cl.Link.Pongs(), received: cl.Link.BytesReceived()}
 		s.bandwidth = bandwidthMeter{first: cl, before: s.received}
 		cl.Link.Probe()
 		if s.outlasts(delay) {
@@ -75,7 +75,7 @@ func (cl *clientLink) hedgeWhileSilent(delay time.Duration) {
 // A silence is a period in which a link owes a pong.
 type silence struct {
 	link      *clientLink
-	replies   uint64 // of the link at the start
+	pongs     uint64 // of the link at the start
 	received  int64  // likewise, in bytes
 	bandwidth bandwidthMeter
 }
@@ -83,10 +83,10 @@ type silence struct {
 // lasts reports whether the link has yet to recover. A late response proves nothing, because only the direction to the node
 // may have failed. So it takes a pong, or a transfer behind which the pong may be waiting.
 func (s *silence) lasts() bool {
-	return !s.hasReply() && s.link.Link.BytesReceived()-s.received < link.LargeMessage
+	return !s.hasPong() && s.link.Link.BytesReceived()-s.received < link.LargeMessage
 }
 
-func (s *silence) hasReply() bool { return s.link.Link.Replies() != s.replies }
+func (s *silence) hasPong() bool { return s.link.Link.Pongs() != s.pongs }
 
 // outlasts waits for d, and reports whether the link is still open and silent.
 func (s *silence) outlasts(d time.Duration) bool {
@@ -156,7 +156,7 @@ func (s *silence) isUnneeded(h *hedge) bool {
 		return true
 	}
 	// Once the hedge's response is arriving, the age of the first attempt may only show that its path is slow.
-	isBehind := s.hasReply() && time.Now().Before(h.behindUntil) && h.remaining.Load() == 0
+	isBehind := s.hasPong() && time.Now().Before(h.behindUntil) && h.remaining.Load() == 0
 	return !h.firstFailed.Load() && (isBehind || s.bandwidth.delays(h))
 }
 

@@ -23,9 +23,9 @@ const (
 // nothing, because on a slow link the pongs wait behind other data.
 type delivery struct {
 	received time.Time // [link.Link.LastFromPeer] as of the last tick
-	replies  uint64    // as of the last tick
-	probed   bool      // a probe was sent since the last reply
-	pathDown bool      // since the last reply, a dial has failed while the link was silent
+	pongs    uint64    // as of the last tick
+	probed   bool      // a probe was sent since the last pong
+	pathDown bool      // since the last pong, a dial has failed while the link was silent
 
 	// hasHeartbeats means that the link is the best one, or was when it went silent. A pong may come from a proxy, so it ends
 	// the quiet only of the other links, which have no better evidence.
@@ -35,23 +35,23 @@ type delivery struct {
 	unansweredTicks int // consecutive ticks at which a probe had no response
 }
 
-// tick records what l has received since the last tick, and reports whether that includes a reply.
-func (d *delivery) tick(l *link.Link) (replied bool) {
-	received, replies := l.LastFromPeer(), l.Replies()
-	replied = replies != d.replies
+// tick records what l has received since the last tick, and reports whether that includes a pong.
+func (d *delivery) tick(l *link.Link) (gotPong bool) {
+	received, pongs := l.LastFromPeer(), l.Pongs()
+	gotPong = pongs != d.pongs
 	d.quietTicks++
-	if !received.Equal(d.received) || replied && !d.hasHeartbeats {
+	if !received.Equal(d.received) || gotPong && !d.hasHeartbeats {
 		d.quietTicks = 0
 	}
-	d.received, d.replies = received, replies
-	if replied {
+	d.received, d.pongs = received, pongs
+	if gotPong {
 		d.probed, d.pathDown = false, false
 		d.unansweredTicks = 0
 	}
 	if d.probed {
 		d.unansweredTicks++
 	}
-	return replied
+	return gotPong
 }
 
 // isFresh reports whether heartbeats arrive. With jitter, one tick may pass without any.

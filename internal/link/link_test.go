@@ -390,7 +390,7 @@ func TestProbeStartsNoTimeout(t *testing.T) {
 		if err := server.Err(); err != nil || !server.LastReceived().Equal(time.Now()) {
 			t.Errorf("the link ended with %v, and last received data %v ago", err, time.Since(server.LastReceived()))
 		}
-		if pongs := server.Replies(); pongs != 1 {
+		if pongs := server.Pongs(); pongs != 1 {
 			t.Errorf("%d pongs have arrived, want 1", pongs)
 		}
 		if got := time.Since(server.LastFromPeer()); got != 5*time.Second {

@@ -424,3 +424,63 @@ func TestLargePacketsTakeARelayAlthoughDialsAreSlow(t *testing.T) {
 		delay.Store(0)
 	})
 }
+
+// TestPeerThatClosesStuckConnectionKeepsTheRelay has a provider that gives up a stuck connection. Its close frame takes the
+// direction that has always worked, and so shows no recovery.
+func TestPeerThatClosesStuckConnectionKeepsTheRelay(t *testing.T) {
+	inBubble(t, "requests", func(t *testing.T) {
+		r := &stuckRig{t: t}
+		r.Cluster = mpregtest.NewCluster(t, 3, mpregtest.Seeds(1), mpregtest.Latency(time.Millisecond),
+			mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.Unreachable = i == 1 }))
+		r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+		r.Node(1).Server().MustRegister("once", func() {})
+		r.WaitConverged()
+		client := r.Node(0).Server().Client().With(mpreg.Timeout(time.Hour))
+		for range 2 {
+			hook.MakeStuck(r.Cluster, 0, 1, 0)
+			go func() { _, _ = client.Call(t.Context(), "once") }() // keeps the caller from closing the connection
+			testkit.Pass(10 * time.Second)
+		}
+		if r.isDirect() {
+			t.Fatal("calls do not prefer the relay")
+		}
+		r.Cut(0, 1) // once the first connection times out, the provider has no usable one, and closes the second
+		testkit.Pass(12 * time.Second)
+		r.Partition() // unlike Heal, it leaves the old connections stuck
+		testkit.Pass(20 * time.Second)
+		if r.isDirect() {
+			t.Error("calls have left the relay, although no connection has recovered")
+		}
+	})
+}
+
+// TestConnectionThatGetsStuckAsItOpensIsReplaced tries each round trip of a new connection. If the dialer's first gossip is
+// lost, only the dialer uses the connection, so it has to notice the fault by itself.
+func TestConnectionThatGetsStuckAsItOpensIsReplaced(t *testing.T) {
+	const latency = time.Millisecond
+	for trips := range time.Duration(3) {
+		inBubble(t, fmt.Sprint("after round trip ", int(trips)), func(t *testing.T) {
+			r := &stuckRig{t: t}
+			var armed atomic.Bool
+			authenticate := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
+				if armed.Swap(false) {
+					time.AfterFunc(2*latency*trips+latency/2, func() { hook.MakeStuck(r.Cluster, 0, 1, 0) })
+				}
+				return mpreg.Identity{Node: true}, nil
+			}
+			r.Cluster = mpregtest.NewCluster(t, 3, mpregtest.Latency(latency),
+				onAllNodes(mpreg.WithAuthenticator(authenticate), mpreg.WithToken("node")),
+				mpregtest.Config(func(i int, cfg *mpreg.Config) { cfg.Unreachable = i == 0 }))
+			r.Node(1).Server().MustRegister("wait", mpreg.Func(r.wait, mpreg.Idempotent()))
+			r.WaitConverged()
+			testkit.Pass(15 * time.Second)
+			armed.Store(true)
+			hook.MakeStuck(r.Cluster, 0, 1, 0)
+			const twoRetries = 22 * time.Second // a call may get stuck on both connections
+			failures := r.load(30, time.Second, func(int) error { return r.call(0, 0, twoRetries) })
+			if armed.Load() || len(failures) > 0 {
+				t.Errorf("no new connection: %v; failed calls: %v", armed.Load(), failures)
+			}
+		})
+	}
+}
