@@ -122,3 +122,23 @@ func TestBestLinkStaysVisible(t *testing.T) {
 		}
 	}
 }
+
+func TestProbesStopOnQuietLinksThatAreNotConfirmed(t *testing.T) {
+	quiet := delivery{quietTicks: 1}
+	for name, test := range map[string]struct {
+		link *Link
+		want bool
+	}{
+		"dialed and quiet":       {&Link{dialed: true, delivery: quiet}, true},
+		"gossiped and quiet":     {&Link{gossiped: true, delivery: quiet}, true},
+		"no gossip and quiet":    {&Link{delivery: quiet}, false},
+		"no gossip, but data":    {&Link{}, true},
+		"silent and quiet":       {&Link{dialed: true, silent: true, delivery: quiet}, false},
+		"silent, but data again": {&Link{dialed: true, silent: true}, true},
+	} {
+		test.link.member = new(Member)
+		if got := test.link.needsProbe(); got != test.want {
+			t.Errorf("%s: needsProbe = %v, want %v", name, got, test.want)
+		}
+	}
+}
