@@ -458,13 +458,13 @@ func TestPeerThatClosesStuckConnectionKeepsTheRelay(t *testing.T) {
 // lost, only the dialer uses the connection, so it has to notice the fault by itself.
 func TestConnectionThatGetsStuckAsItOpensIsReplaced(t *testing.T) {
 	const latency = time.Millisecond
-	for trips := range time.Duration(3) {
-		inBubble(t, fmt.Sprint("after round trip ", int(trips)), func(t *testing.T) {
+	for trips := range 3 {
+		inBubble(t, fmt.Sprint("after round trip ", trips), func(t *testing.T) {
 			r := &stuckRig{t: t}
 			var armed atomic.Bool
 			authenticate := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 				if armed.Swap(false) {
-					time.AfterFunc(2*latency*trips+latency/2, func() { hook.MakeStuck(r.Cluster, 0, 1, 0) })
+					time.AfterFunc(time.Duration(trips)*2*latency+latency/2, func() { hook.MakeStuck(r.Cluster, 0, 1, 0) })
 				}
 				return mpreg.Identity{Node: true}, nil
 			}
