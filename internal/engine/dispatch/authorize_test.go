@@ -109,3 +109,27 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 	})
 }
+
+func TestRetryWhoseTargetVanishesKeepsTheEarlierError(t *testing.T) {
+	for name, row := range map[string]struct {
+		earlier  error
+		code     rpcerr.Code
+		executed rpcerr.Executed
+	}{
+		"first attempt": {nil, rpcerr.NotFound, rpcerr.ExecutedNo},
+		"retry":         {errLost, rpcerr.Unavailable, rpcerr.ExecutedMaybe},
+	} {
+		withNode(t, func(t *testing.T, n *node) {
+			n.forbid("salaries")
+			member := enginetest.AddMember(t, n.Env, "remote", offer(true))
+			c := newStream(t, n.Env)
+			var a attempt
+			testkit.Must(t, c.request.dispatcher.Picker.Pick(&a.pick, &c.query, nil))
+			n.Cluster.Routes.Replace(&member.Node, &wire.Catalog{Functions: []wire.Offer{offer(true)}}, nil)
+			c.run(&a)
+			h := history{failure: row.earlier}
+			h.add(c, &a)
+			testkit.WantError(t, name, h.failure, row.code, row.executed)
+		})
+	}
+}
