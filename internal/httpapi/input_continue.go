@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"io"
 	"net/http"
 	"runtime"
 	"strings"
@@ -21,7 +22,26 @@ func expectsContinue(r *http.Request) bool {
 // So the two must not overlap. A streamed response sends its header before the first read; see
 // [headerGate]. Any other response stops the reading first; see [bodySource.beginResponse].
 func readBlocksHeader(r *http.Request) bool {
-	return r.ProtoMajor == 1 && expectsContinue(r) && !strings.HasPrefix(runtime.Version(), "go1.26")
+	return r.ProtoMajor == 1 && expectsContinue(r) && !isGo126()
+}
+
+func isGo126() bool { return strings.HasPrefix(runtime.Version(), "go1.26") }
+
+// delayClose makes the HTTP/1 server close only its own direction at first, so that a caller that is still sending can read
+// the response before the connection is reset. The server does that for any body with much left to read, but in Go 1.26 not
+// if the request expects "100 Continue". There, it has to be told that the body has exceeded a limit.
+func delayClose(w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor != 1 || !expectsContinue(r) || !isGo126() {
+		return
+	}
+	for { // only the server's own writer takes note of a limit
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			break
+		}
+		w = wrapper.Unwrap()
+	}
+	_, _ = http.MaxBytesReader(w, io.NopCloser(strings.NewReader(" ")), 0).Read(make([]byte, 1))
 }
 
 // A headerGate delays the first read of a body until the header of the streamed response has been

@@ -245,6 +245,9 @@ func (s *bodySource) close() {
 		_ = http.NewResponseController(s.w).Flush() // fails only if the caller has disconnected
 	}
 	s.stopReading()
+	if !s.complete.Load() {
+		delayClose(s.w, s.r)
+	}
 }
 
 // stopReading ends the goroutine that reads the body, and waits for it. Each call gives the caller
