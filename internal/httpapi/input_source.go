@@ -40,7 +40,7 @@ type bodySource struct {
 	ended    chan struct{}     // closed once err is set and the body is no longer being read
 	err      error             // why there are no more items; io.EOF at the end
 
-	received atomic.Bool // a read has returned
+	invited  atomic.Bool // the caller has been told to send the body: a read has returned, or "100 Continue" was sent
 	complete atomic.Bool // the whole body has been read
 	busy     atomic.Bool // the function runs on another node, and is not waiting for an item
 
@@ -164,7 +164,7 @@ func (s *bodySource) Read(p []byte) (int, error) {
 // receive reads the body as it was sent, and records the progress.
 func (s *bodySource) receive(p []byte) (int, error) {
 	n, err := s.r.Body.Read(p)
-	s.received.Store(true)
+	s.invited.Store(true)
 	s.restartTimeout()
 	if err == io.EOF { //nolint:errorlint // a wrapped EOF is a failure
 		s.complete.Store(true)
@@ -223,7 +223,7 @@ func (s *bodySource) beginDuplex() {
 	if s == nil {
 		return
 	}
-	if expectsContinue(s.r) && !s.received.Load() {
+	if expectsContinue(s.r) && !s.invited.Swap(true) {
 		s.w.WriteHeader(http.StatusContinue) // after the response header it would be too late
 	}
 	s.closeConnectionIfUnread()
@@ -245,7 +245,7 @@ func (s *bodySource) close() {
 		_ = http.NewResponseController(s.w).Flush() // fails only if the caller has disconnected
 	}
 	s.stopReading()
-	if !s.complete.Load() {
+	if s.invited.Load() && !s.complete.Load() { // a caller that was not invited sends nothing, so its socket need not stay open
 		delayClose(s.w, s.r)
 	}
 }

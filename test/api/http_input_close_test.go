@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -82,8 +83,12 @@ func TestHTTPInputLetsSenderReadEarlyResponse(t *testing.T) {
 				}
 				go func() { _, _ = io.Copy(conn, request) }()
 				response, _ := readText(conn)
-				if got := listener.halfClosed.Load(); got != row.endless || !strings.Contains(response, row.status) {
-					t.Errorf("closed in two steps: %v, want %v; the response is %q", got, row.endless, response)
+				want := row.endless
+				if row.function == "missing" && strings.HasPrefix(runtime.Version(), "go1.26") {
+					want = false // a burst of rejections must not hold more sockets than the server does by itself
+				}
+				if got := listener.halfClosed.Load(); got != want || !strings.Contains(response, row.status) {
+					t.Errorf("closed in two steps: %v, want %v; the response is %q", got, want, response)
 				}
 			})
 		})
