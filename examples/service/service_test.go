@@ -7,11 +7,8 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
-
-func TestMain(m *testing.M) { testkit.Main(m) }
 
 // shop runs the three nodes in memory.
 func shop(t *testing.T) *mpregtest.Cluster {
@@ -73,11 +70,17 @@ func TestExportsBypassCoordinator(t *testing.T) {
 }
 
 func TestOneProcessOrThree(t *testing.T) {
-	testkit.Slow(t)
+	if testing.Short() {
+		t.Skip("takes more than a second")
+	}
 	single := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error { return registerAll(s) }))
 	var one, three strings.Builder
-	testkit.Must(t, tour(mpreg.NewContext(t.Context(), single.Client()), &one))
-	testkit.Must(t, tour(mpreg.NewContext(t.Context(), shop(t).Client()), &three))
+	if err := tour(mpreg.NewContext(t.Context(), single.Client()), &one); err != nil {
+		t.Fatal(err)
+	}
+	if err := tour(mpreg.NewContext(t.Context(), shop(t).Client()), &three); err != nil {
+		t.Fatal(err)
+	}
 	if one.String() != three.String() {
 		t.Errorf("one process:\n%s\nthree processes:\n%s", &one, &three)
 	}
@@ -85,7 +88,9 @@ func TestOneProcessOrThree(t *testing.T) {
 
 func TestBestsellerWithoutCluster(t *testing.T) {
 	eu := newStore("eu")
-	testkit.Must(t, eu.Place(t.Context(), Order{1, "pen", 250}))
+	if err := eu.Place(t.Context(), Order{1, "pen", 250}); err != nil {
+		t.Fatal(err)
+	}
 	got, err := reports{func(string) Orders { return eu }}.Bestseller(t.Context(), "eu")
 	if got != "pen" || err != nil {
 		t.Errorf("got %q, %v, want pen", got, err)

@@ -23,7 +23,8 @@ type store struct {
 func newStore(region string) *store { return &store{region: region, orders: make(map[int]Order)} }
 
 // register registers the store's functions. All stores use the same function
-// names and differ only in their loc.
+// names and differ only in their loc. Options applies to every method, so
+// remove Idempotent from it before you add one that must not run twice.
 func (s *store) register(server *mpreg.Server) error {
 	return OrdersRegistrar{
 		Options:       []mpreg.FuncOption{mpreg.Idempotent()},
