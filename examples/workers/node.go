@@ -40,7 +40,8 @@ func start(ctx context.Context) (node *mpreg.Server, stop func() error, err erro
 	err = errors.Join(
 		node.Register("words", strings.Fields),
 		node.Register("report", report),
-		node.Ready(ctx))
+		node.Ready(ctx),
+		ctx.Err()) // Ready may succeed just before a canceled ctx stops the node
 	if err != nil {
 		return nil, nil, errors.Join(err, stop())
 	}
