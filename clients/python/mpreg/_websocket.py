@@ -169,17 +169,18 @@ class WebSocket(asyncio.BufferedProtocol):
             self._turns.append(turn)
             self._flush()
 
-    def ping(self, payload: bytes = b"") -> None:
+    def ping(self) -> None:
         """Sends a ping ahead of the queued messages."""
         if self.is_open:
             self._unprobed = 0
-            self._protocol.send_ping(payload)
+            # A node may respond only to the latest of several pings, so each one must be able to end a hold.
+            self._protocol.send_ping(self._awaited_pong or b"")
             self._write()
 
     def hold(self) -> None:
         """Writes no more messages until the node has responded to a new ping."""
         self._awaited_pong = os.urandom(4)
-        self.ping(self._awaited_pong)
+        self.ping()
 
     def release_buffer(self) -> None:
         """Frees the memory that large messages needed."""

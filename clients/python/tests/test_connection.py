@@ -246,6 +246,16 @@ class IdleTest(AsyncCase):
                 await cluster.call("f")
             self.assertEqual(opcodes[0], first_frame)
 
+    async def test_stall_ends_although_only_the_latest_ping_gets_a_pong(self):
+        node = self.node()
+        cluster, connection = await self.idle(node)
+        peer = node.peers[0]
+        send_frame = peer.send_frame
+        peer.send_frame = lambda *_: setattr(peer, "send_frame", send_frame)  # skips one pong
+        connection._websocket.hold()
+        connection._websocket.ping()
+        self.assertEqual(await asyncio.wait_for(cluster.call("f", "sent"), PATIENCE), "sent")
+
     async def test_connection_dropped_in_a_stall_between_two_checks(self):
         node = self.node()
         cluster, connection = await self.idle(node)
