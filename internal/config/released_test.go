@@ -9,9 +9,8 @@ import (
 	"github.com/sethvargo/go-envconfig"
 )
 
-// released are the environment variables that nodes of released versions read, with
-// what each field is if the variable is not set, and one text that was accepted with
-// what it means. Later versions add rows, and change none.
+// released lists the environment variables of a node. Each row has the field's default, and one accepted text with its value.
+// Add a row for a new variable. A changed default needs a step in docs/UPGRADING.md.
 var released = []struct {
 	variable, field string
 	byDefault       any
@@ -59,8 +58,7 @@ var released = []struct {
 	{"MPREG_MEMORY_LIMIT_BYTES", "MemoryLimitBytes", int64(0), "1048576", int64(1 << 20)}, // 0: the node finds its limit
 }
 
-// TestReleasedEnvironment: a node that is configured for a released version starts
-// with a later one, and behaves as before.
+// TestReleasedEnvironment checks that no variable changes its default or its meaning unnoticed.
 func TestReleasedEnvironment(t *testing.T) {
 	unset, err := configFrom(envconfig.MapLookuper(nil))
 	if err != nil {
@@ -77,7 +75,7 @@ func TestReleasedEnvironment(t *testing.T) {
 	}
 	for _, r := range released {
 		if diff := cmp.Diff(r.byDefault, field(unset, r.field)); diff != "" {
-			t.Errorf("%s, not set (-released +today):\n%s", r.variable, diff)
+			t.Errorf("%s, not set: a changed default needs a step in docs/UPGRADING.md (-released +today):\n%s", r.variable, diff)
 		}
 		if diff := cmp.Diff(r.value, field(set, r.field)); diff != "" {
 			t.Errorf("%s=%s (-released +today):\n%s", r.variable, r.text, diff)
