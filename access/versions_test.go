@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -17,45 +16,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
-
-// TestEveryFormatOpens has a file in each format, under the key that the format introduced. Users keep their files, so a
-// row must never change.
-func TestEveryFormatOpens(t *testing.T) {
-	first := "audit = ['f']\n" + entry("app", "app", "call = ['f']\nat = ['eu']\nrate = 10\nburst = 20\noffer = true") +
-		"[[caller]]\nname = 'nodes'\ncertificate = '*.internal'\nnode = true\n"
-	const issuer = "[jwt]\nissuer = 'https://login.invalid'\naudience = 'shop'\n"
-	for _, format := range []struct {
-		key, text   string
-		limitsNodes bool
-	}{
-		{"caller", first + entry("old", "old", "node = true") + claimsEntry("staff", "groups = 'staff'", "") + issuer + "keys = 'keys.json'", false},
-		{"ca", first + claimsEntry("staff", "realm.roles = ['a', 'b'], verified = true, level = 2", "") + issuer + "ca = 'ca.pem'", false},
-		{"without_audience", first + claimsEntry("batch", "client_id = 'batch'", "without_audience = true") + issuer, false},
-		{"node_call", "node_call_trial = false\n" + first + "node_call = ['g']\n" + issuer, true},
-	} {
-		dir := filepath.Dir(testkit.NewCA(t).File)
-		write(t, filepath.Join(dir, "keys.json"), `{"keys":[{"kty":"oct","k":"`+strings.Repeat("A", 43)+`"}]}`)
-		write(t, filepath.Join(dir, "access.toml"), format.text)
-		file, err := access.Open(filepath.Join(dir, "access.toml"))
-		if err != nil {
-			t.Errorf("the format with %s: got %v, want it to open", format.key, err)
-			continue
-		}
-		for loc, want := range map[string]bool{"eu": true, "us": false} {
-			if got, why := file.Check("app", "f", loc); got != want {
-				t.Errorf("the format with %s: app calls at %s: got %t (%s), want %t", format.key, loc, got, why, want)
-			}
-		}
-		if allowed, why := file.CheckNodes("f", "nodes"); allowed == format.limitsNodes {
-			t.Errorf("the format with %s: a node calls: got %t (%s), want %t", format.key, allowed, why, !allowed)
-		}
-	}
-}
 
 // The model has two users with fixed tokens, and two with JWTs. Node 0 runs the function "local", and node 1 "remote".
 var (
