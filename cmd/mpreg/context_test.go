@@ -15,8 +15,11 @@ import (
 // TestContextPrecedence: which URL and credentials count. The command lines are only parsed.
 func TestContextPrecedence(t *testing.T) {
 	const (
-		prod    = "wss://db1.example.com:6747,wss://db2.example.com:6747"
-		staging = "dns+wss://staging.example.com:6747 { testdata/staging.token  testdata/me.pem testdata/me-key.pem }"
+		directory = "testdata/stored/contexts/"
+		file      = directory + "72c70c8-edited.json" // it has relative paths
+		prod      = "wss://db1.example.com:6747,wss://db2.example.com:6747"
+		staging   = "dns+wss://staging.example.com:6747 { " +
+			directory + "staging.token  " + directory + "me.pem " + directory + "me-key.pem }"
 	)
 	for _, row := range []struct{ variables, flags, want string }{
 		{"", "", prod + " {secret  /etc/mpreg/ca.pem   }"},
@@ -30,7 +33,7 @@ func TestContextPrecedence(t *testing.T) {
 		{"MPREG_URL=ws://other MPREG_TOKEN=local MPREG_CA=ca.pem", "--context staging", staging},
 		{"MPREG_TOKEN=brief", "--context login", "wss://login.example.com {brief     }"},
 		{"MPREG_URL=ws://other MPREG_CONTEXT=prod", "", "are both set"},
-		{"", "--context prud", `unknown context "prud": testdata/contexts.json defines login, prod, staging`},
+		{"", "--context prud", `unknown context "prud": ` + file + " defines login, prod, staging"},
 		{"MPREG_URL=ws://other MPREG_TOKEN=local", "--context login", "wss://login.example.com {     }"},
 		{"MPREG_TLS_SERVER_NAME=local", "", prod + " {secret  /etc/mpreg/ca.pem   }"},
 		{"MPREG_TLS_SERVER_NAME=shop", "--url wss://other", "wss://other {     shop}"},
@@ -39,7 +42,7 @@ func TestContextPrecedence(t *testing.T) {
 		{"", "--context=", "--context is empty"},
 	} {
 		t.Run(row.variables+" "+row.flags, func(t *testing.T) {
-			t.Setenv("MPREG_CONTEXT_FILE", "testdata/contexts.json")
+			t.Setenv("MPREG_CONTEXT_FILE", file)
 			for variable := range strings.FieldsSeq(row.variables) {
 				name, value, _ := strings.Cut(variable, "=")
 				t.Setenv(name, value)
@@ -88,7 +91,7 @@ func TestContexts(t *testing.T) {
 
 // TestContextFileKept: a change keeps all else that the file has, and a file that can't be read stays as it is.
 func TestContextFileKept(t *testing.T) {
-	whole, err := os.ReadFile("testdata/contexts.json")
+	whole, err := os.ReadFile("testdata/stored/contexts/72c70c8.json")
 	must(t, err)
 	file, url := filepath.Join(t.TempDir(), "contexts.json"), startNode(t, nil)
 	t.Setenv("MPREG_CONTEXT_FILE", file)

@@ -23,7 +23,7 @@ func addFile(f *testing.F, name string) {
 
 // FuzzContexts checks that saving a file loses nothing, and that no error quotes a token.
 func FuzzContexts(f *testing.F) {
-	addFile(f, "testdata/contexts.json")
+	addFile(f, "testdata/stored/contexts/f10ac7a0.json")
 	for _, seed := range []string{
 		`{"contexts":{"é":{"url":" ws://a/b , dns+wss://c","token":"\u00e9<"}}}`, `{"contexts":{"a":{"url":"ws://u:p@a"}}}`,
 		`{"contexts":{"a":{"token":"x","tokn":1}}}`, `{"contexts":{"a":{"token":"x"`, `null`,
