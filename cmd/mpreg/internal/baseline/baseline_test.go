@@ -30,7 +30,7 @@ func clusterOf(b Baseline) (reports []contract.Report) {
 // FuzzBaseline checks that the cluster that a file describes passes the check against it, and is saved as a file
 // that describes the same cluster.
 func FuzzBaseline(f *testing.F) {
-	data, err := os.ReadFile("../../testdata/functions.json")
+	data, err := os.ReadFile("../../testdata/stored/baselines/65eb1c99.json")
 	testkit.Must(f, err)
 	f.Add(data)
 	f.Add([]byte(`[{"name":"f","locs":["b","a"],"params":[{"type":"array","items":{"type":"integer"}}],"variadic":true,"result":true}]
