@@ -39,23 +39,44 @@ func ran(name string, n int64, bucket int, locs ...string) activity {
 	return activity{Name: name, Locs: locs, Took: took(n, bucket)}
 }
 
-// alive returns a node whose counters have grown to the given ones in a second. It provides what has run on it.
-func alive(name string, entries ...activity) node {
-	n := node{
-		Member: mpreg.Member{ID: name, Name: name, State: mpreg.MemberAlive, Since: ago(time.Hour)},
-		Status: mpreg.Status{CPUs: 1}, Activity: entries, Increase: entries, Seconds: 1,
+// inOneSecond returns the recent calls of an entry whose calls have all ended in the last second.
+func inOneSecond(a activity) *mpreg.RecentActivity {
+	return &mpreg.RecentActivity{
+		Seconds: 1, Took: a.Took, Failed: a.Failed - a.Canceled, Canceled: a.Canceled + a.Late,
+		Errors: a.Errors, Faults: a.Unroutable + a.TimedOut,
+		Unroutable: a.Unroutable, Rejected: a.Rejected, TimedOut: a.TimedOut, Partial: a.Partial,
 	}
-	for i := range entries {
-		if a := &entries[i]; len(a.Took) > 0 {
+}
+
+// alive returns a node that provides what has run on it. An entry that does not name its recent calls has had all its calls
+// in the last second.
+func alive(name string, entries ...activity) node {
+	n := node{Member: mpreg.Member{ID: name, Name: name, State: mpreg.MemberAlive, Since: ago(time.Hour)}, Seconds: 1}
+	for _, a := range entries {
+		if a.Recent == nil {
+			a.Recent = inOneSecond(a)
+		}
+		n.Activity = append(n.Activity, a)
+		if len(a.Took) > 0 {
 			n.Member.Functions = append(n.Member.Functions, mpreg.FunctionInfo{Name: a.Name, Locs: a.Locs})
 		}
 	}
 	return n
 }
 
-// idle returns a node whose counters have not changed.
+// idle returns a node on which no call has ended recently.
 func idle(name string, entries ...activity) node {
-	return with(alive(name, entries...), func(n *node) { n.Increase = nil })
+	n := alive(name, entries...)
+	for i := range n.Activity {
+		n.Activity[i].Recent = &mpreg.RecentActivity{Seconds: 60}
+	}
+	return n
+}
+
+// lately returns an entry with the totals of a, and the calls of latest as its recent ones.
+func lately(a, latest activity) activity {
+	a.Recent = inOneSecond(latest)
+	return a
 }
 
 // gone returns a node that entered a state some time ago.

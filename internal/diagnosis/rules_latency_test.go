@@ -21,7 +21,7 @@ func TestSlow(t *testing.T) {
 		},
 		"a node":                                   {[]node{fast, slow}, slowOnB},
 		"a node that is avoided":                   {[]node{fast, idle("b", slow.Activity...)}, slowOnB},
-		"a node that has recovered":                {[]node{fast, with(slow, func(n *node) { n.Increase = fast.Activity })}, nil},
+		"a node that has recovered":                {[]node{fast, alive("b", lately(slow.Activity[0], fast.Activity[0]))}, nil},
 		"a node that warms up":                     {[]node{fast, with(slow, func(n *node) { n.Member.Since = ago(time.Minute) })}, nil},
 		"a node with many cache misses":            {[]node{alive("a", activity{Name: "f", Took: []int64{ms12: 95, ms393: 5}}), slow}, nil},
 		"twice as slow":                            {[]node{alive("a", ran("f", 30, ms393-1)), slow}, nil},

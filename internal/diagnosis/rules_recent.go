@@ -37,8 +37,8 @@ func (f *function) earlierErrors(s *Sample) *Problem {
 	return p
 }
 
-// isRecent reports whether an error is worth listing by itself. It is not until there are rates, which may show
-// that it belongs to a current problem.
+// isRecent reports whether an error is worth listing by itself. It is not until a node has reported its activity
+// twice, because that may show that the error belongs to a current problem.
 func (s *Sample) isRecent(e *RecentError) bool {
 	return s.Time.Sub(e.Time) < RecentFor && s.measured()
 }

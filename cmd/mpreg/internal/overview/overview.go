@@ -130,7 +130,7 @@ func Take(ctx context.Context, s *survey.Survey) (*Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	return overviewOf(s.Latest(sample), ProblemsOf(sample), s.Function), nil
+	return overviewOf(sample, ProblemsOf(sample), s.Function), nil
 }
 
 // overviewOf lays out a sample, which is of one function unless that is empty.

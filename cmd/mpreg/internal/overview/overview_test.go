@@ -15,14 +15,15 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestOverview has released nodes, which report only the calls that they ran.
+// TestOverview has callers whose node does not respond, so their errors are estimated from the calls that ran.
 func TestOverview(t *testing.T) {
 	gpu := []string{"gpu"}
 	offers := []mpreg.FunctionInfo{{Name: "train", Locs: gpu}, {Name: "idle\x1b"}}
 	now := time.Date(2026, 1, 1, 3, 0, 0, 0, time.UTC)
 	// The calls took from 512 to 1,024 µs.
 	counted := func(name string, functions []mpreg.FunctionInfo, calls, failed int64) diagnosis.Node {
-		activity := []mpreg.Activity{{Name: "train", Locs: gpu, Failed: failed, Took: []int64{10: calls}}}
+		recent := &mpreg.RecentActivity{Seconds: 20, Failed: failed, Took: []int64{10: calls}}
+		activity := []mpreg.Activity{{Name: "train", Locs: gpu, Failed: failed, Took: recent.Took, Recent: recent}}
 		return diagnosis.Node{
 			Member: mpreg.Member{Name: name, State: "alive", Functions: functions},
 			Status: mpreg.Status{Cluster: "shop", InFlight: 3, Links: 5}, Activity: activity, Increase: activity, Seconds: 20,
@@ -81,12 +82,13 @@ func TestEffectsFoldBeforeAProblemIsHidden(t *testing.T) {
 // TestSymptomsInJSON checks the keys and kinds on which scripts rely.
 func TestSymptomsInJSON(t *testing.T) {
 	now := time.Now()
+	unroutable := &mpreg.RecentActivity{Seconds: 1, Errors: 3, Faults: 3, Unroutable: 3}
 	activity := []mpreg.Activity{
-		{Name: "search", Locs: []string{"eu", "s=1"}, Lost: "left", LostNode: "b", LostMS: 5000},
-		{Name: "x", Errors: 3, Unroutable: 3}, {Name: "y", Errors: 3, Unroutable: 3},
+		{Name: "search", Locs: []string{"eu", "s=1"}, Lost: "left", LostNode: "b", LostMS: 5000, Recent: &mpreg.RecentActivity{Seconds: 1}},
+		{Name: "x", Errors: 3, Unroutable: 3, Recent: unroutable}, {Name: "y", Errors: 3, Unroutable: 3, Recent: unroutable},
 	}
 	data, err := json.Marshal(ProblemsOf(&diagnosis.Sample{Time: now, Nodes: []diagnosis.Node{
-		{Member: mpreg.Member{Name: "a", State: mpreg.MemberAlive}, Activity: activity, Increase: activity, Seconds: 1},
+		{Member: mpreg.Member{Name: "a", State: mpreg.MemberAlive}, Activity: activity, Seconds: 1},
 		{Member: mpreg.Member{Name: "c", State: mpreg.MemberDead, Since: now, RecentCrashes: 3}},
 		{Member: mpreg.Member{ID: "d", Name: "d", State: mpreg.MemberDead, Since: now}},
 	}}))
