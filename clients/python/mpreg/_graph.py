@@ -24,8 +24,6 @@ else:
     T_co = TypeVar("T_co", covariant=True)
 
 _NAME_PREFIX = 200  # characters of a function's name; a command's name may have 256
-# Nodes that predate strict mode reject it, so only requests with one of these fields ask for it.
-_STRICT_FIELDS = frozenset(("prefer", "key", "at_each", "for_each", "optional", "input", "after"))
 
 
 class Command(Reference, Generic[T_co]):
@@ -283,12 +281,8 @@ class Graph:
 
     def _message(self) -> dict[str, Any]:
         """Returns the fields of the request."""
-        commands, mode = [], "explicit"
-        for fields in self._commands.values():
-            commands.append(fields.copy())  # a retry must not see later changes
-            if not _STRICT_FIELDS.isdisjoint(fields) or "/key" in fields.get("refs", ()):
-                mode = "strict"
-        message: dict[str, Any] = {"refs": mode, "cmds": commands}
+        commands = [fields.copy() for fields in self._commands.values()]  # a retry must not see later changes
+        message: dict[str, Any] = {"refs": "strict", "cmds": commands}
         if self._returned:
             message["return"] = list(self._returned)
         self._options.add_to(message)

@@ -16,11 +16,11 @@ class RequestTest(AsyncCase):
         await request.run()
         return self.server.received()[-1]
 
-    async def test_plain_request_suits_released_nodes(self):
+    async def test_plain_request(self):
         request = self.client.options(at="gpu", hedge=True, codec="cbor").request()
         request.add_at(["a"], "f", 1, key="k")
         command = {"name": "f", "fun": "f", "locs": ["gpu", "a"], "args": [1], "kwargs": {"key": "k"}}
-        want = {"role": "rpc", "u": "1", "refs": "explicit", "hedge": True, "cmds": [command]}
+        want = {"role": "rpc", "u": "1", "refs": "strict", "hedge": True, "cmds": [command]}
         self.assertEqual(await self.sent(request), want)
 
     async def test_request_options(self):
@@ -86,11 +86,6 @@ class RequestTest(AsyncCase):
         self.assertEqual((merge.get("for_each"), other.get("item_paths")), (None, None))
         self.assertEqual(mpreg.Results(shards=[{"result": 1}, {"result": 2}])[shards["result"]], [1, 2])
         self.assertEqual(repr(shards["result"]), "Command('shards')['result']")
-
-    async def test_key_from_a_result_needs_strict_mode(self):
-        request = self.client.request()
-        request.add("cart").key(request.add("user")["id"])
-        self.assertEqual((await self.sent(request))["refs"], "strict")
 
     async def test_names_never_collide(self):
         request = self.client.request()

@@ -61,13 +61,13 @@ class RetryTest(AsyncCase):
 
         for build, idempotent, details, attempts in [
             (graph, False, {"executed": "no", "partial": True}, 1),
-            (graph, False, {"executed": "no"}, 1),  # an older node does not say partial
+            (graph, False, {"executed": "no"}, 1),  # the absence of partial is no proof
             (fan_out, False, {"executed": "no"}, 1),
             (graph, True, {"executed": "no"}, 1),
             (graph, True, {"executed": "no", "partial": True}, 1),
             (graph, True, {"executed": "no", "partial": True, "lost_result": "g"}, 3),
             (fan_out, True, {"executed": "no"}, 1),
-            (single, False, {"executed": "no"}, 2),
+            (single, False, {"executed": "no"}, 1),
             (single, False, {"executed": "maybe"}, 1),
             (single, True, {"executed": "maybe"}, 3),
             (single, True, {"executed": "yes"}, 1),
