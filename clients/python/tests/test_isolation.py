@@ -99,7 +99,7 @@ class IsolationTest(WithNodes):
         self.start()
         streams = [str(n) for n in range(mpreg.THREADS + 1)]
         for u in streams:
-            self.send(u, "endless", stream=True, window=1)
+            self.send(u, "endless", stream=True, window=1, window_bytes=1 << 20)
         self.assertEqual(self.call("ping")["answer"], "pong")
         for u in streams:
             self.peer.send({"role": "cancel", "u": u})
@@ -114,7 +114,7 @@ class IsolationTest(WithNodes):
 
     def test_busy_after_an_item_was_executed(self):
         self.start()
-        for fields in {}, {"stream": True, "window": 9}:
+        for fields in {}, {"stream": True, "window": 9, "window_bytes": 1 << 20}:
             self.assertEqual([self.call("busy", items, **fields).get("executed") for items in (0, 1)], ["no", None])
 
     def test_exception_shows_its_type(self):
