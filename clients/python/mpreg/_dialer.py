@@ -78,7 +78,7 @@ class Dialer:
             raise not_executed(INVALID_ARGUMENT, "invalid URL; expected ws://host:port or wss://host:port") from None
         if settings.ssl and not secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
-        subprotocols = ["mpreg", CBOR_SUBPROTOCOL] if cbor_available() else ["mpreg"]
+        subprotocols = [CBOR_SUBPROTOCOL, "mpreg"] if cbor_available() else ["mpreg"]
         if handler is None or condition:  # a worker moves only when its node stops
             subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self.home}.{condition}")
         websocket = await open_websocket(

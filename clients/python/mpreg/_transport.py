@@ -23,7 +23,7 @@ from ._websocket import WebSocket
 MAX_REDIRECTS = 10
 _MAX_PROXY_RESPONSE = 16 << 10
 
-# Older versions ignore the proxy variables, and programs that use them may rely on that.
+# Before version 15, websockets ignores the proxy variables, and programs that use such a version may rely on that.
 _USE_PROXIES = int(websockets.version.version.partition(".")[0]) >= 15
 
 

@@ -92,6 +92,12 @@ class DialTest(AsyncCase):
         self.assertRaises(TypeError, mpreg.Cluster, node.url, tokens="t")
         self.assertRaises(ValueError, mpreg.Cluster, node.url, ping_interval=0)
 
+    async def test_attachments_are_offered_first(self):
+        node = self.node()
+        with mock.patch.object(_dialer, "cbor_available", return_value=True):
+            await self.cluster(node).call("f", 1)
+        self.assertIn("Sec-WebSocket-Protocol: mpreg.cbor, mpreg, ", node.peers[0].head)
+
     async def test_redirect(self):
         old, new = self.node(), self.node()
         old.reject = lambda _: f"307 Temporary Redirect\r\nLocation: {new.url}/rpc"
