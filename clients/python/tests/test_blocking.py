@@ -12,8 +12,10 @@ import sys
 import textwrap
 import threading
 import unittest
+from unittest import mock
 
 import mpreg
+from mpreg import _window
 from tests.fakenode import PATIENCE, WithNodes, draining, echo, failing, ignore
 
 
@@ -50,7 +52,8 @@ class BlockingTest(WithNodes):
     def test_stream_is_acknowledged_and_canceled(self):
         node = self.node(lambda peer, m: [peer.item(m, "item") for _ in range(m.get("window") or m.get("n", 0))])
         stream = self.cluster(node).stream("f")
-        self.assertEqual([next(stream) for _ in range(200)], ["item"] * 200)
+        with mock.patch.object(_window.Window, "_assess"):  # which would let the window grow
+            self.assertEqual([next(stream) for _ in range(200)], ["item"] * 200)
         stream.close()
         node.wait_for("cancel")
         self.assertLessEqual(sum(m["n"] for m in node.received("ack")), 200)

@@ -7,7 +7,7 @@ import time
 from unittest import mock
 
 import mpreg
-from mpreg import _connection, _exchange
+from mpreg import _connection, _exchange, _window
 from tests.fakenode import PATIENCE, PING, TEXT, AsyncCase, draining, echo, freezing, ignore, resetting
 
 HUGE = "x" * (10 << 20)  # more than the kernel buffers
@@ -287,9 +287,10 @@ class StreamTest(AsyncCase):
                 peer.respond(message, {"f": None})
 
         items = []
-        async for item in self.cluster(self.node(produce)).stream("f"):
-            self.assertLessEqual(sent, len(items) + mpreg.WINDOW)
-            items.append(item)
+        with mock.patch.object(_window.Window, "_assess"):  # which would let the window grow
+            async for item in self.cluster(self.node(produce)).stream("f"):
+                self.assertLessEqual(sent, len(items) + mpreg.WINDOW)
+                items.append(item)
         self.assertEqual(items, list(range(200)))
 
     async def test_node_that_exceeds_the_window(self):
