@@ -21,8 +21,8 @@ const itemsPerTurn = 4096; // of a generator, before the event loop gets a turn 
 const maxCollectedItems = 32 << 20; // more do not fit in a message
 
 /**
- * Enforces maxConcurrent. The node does too, but it does not count the calls of other links, nor, if it is older,
- * functions that continue after a timeout. The node's own limit bounds the queue.
+ * Enforces maxConcurrent. The node does too, but it does not count the calls of other links. The node's own limit
+ * bounds the queue.
  */
 export class Slots {
   #free: number;
@@ -101,7 +101,7 @@ export class Invocation {
     this.#call = call;
     this.#input = input;
     if (call.stream) {
-      const credit = { items: call.window || Infinity, bytes: call.window_bytes || Infinity };
+      const credit = { items: call.window!, bytes: call.window_bytes! }; // a worker with adaptive_window gets both
       this.#sender = new ItemSender(session.link, credit, this.#canceled.signal);
     }
     session.link.hold();

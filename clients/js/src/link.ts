@@ -79,7 +79,7 @@ export class Link {
   /** Connects and authenticates, or throws an MpregError. */
   static async open(url: string, target: Target, config: Config, signal: AbortSignal, { lookup, mobility }: OpenOptions = {}): Promise<Link> {
     const start = performance.now();
-    const protocols = config.cbor ? ["mpreg", "mpreg.cbor"] : ["mpreg"];
+    const protocols = config.cbor ? ["mpreg.cbor", "mpreg"] : ["mpreg"];
     if (mobility) protocols.push(mobility);
     const link = new Link(url, target, config, await openSocket(url, { protocols, tls: target.tls, lookup, timeout: config.connectTimeout, signal }));
     try {
@@ -314,8 +314,8 @@ export class Link {
   }
 
   #bytesInTransit(): number {
-    if (this.#announcedBytes !== undefined) return this.#announcedBytes; // such a node also reports on uploads
-    if (!this.#socket.tcp) return Infinity; // any download from an older node would be invisible
+    if (this.#announcedBytes !== undefined) return this.#announcedBytes; // progress messages also cover uploads
+    if (!this.#socket.tcp) return Infinity; // without progress messages, any download would be invisible
     return this.uploading ? Math.max(this.#socket.ws.bufferedAmount, this.#sentSinceReceive) : 0;
   }
 

@@ -57,7 +57,6 @@ export interface Incoming {
   items?: number;
   n?: number;
   bytes?: number;
-  window_bytes?: number;
   message_bytes?: number;
   home?: string;
   condition?: string;

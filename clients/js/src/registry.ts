@@ -18,7 +18,7 @@ export interface Session {
   calls: Map<string, Invocation>;
   /** A session holds its link open until it is leaving. A draining node closes the link itself. */
   state: "serving" | "draining" | "leaving";
-  /** The node's limit, if it has stated one. */
+  /** The node's limit, once it has confirmed a HELLO. A call may arrive before that. */
   maxMessageBytes?: number;
 }
 
@@ -73,7 +73,7 @@ export class Registry implements WorkerListener {
     const sessions = [...this.#sessions.values()].filter((session) => session.announced.delete(worker));
     await Promise.all(sessions.map((session) => confirmation(session.link, this.#goodbye(session, worker, retire))));
     await Promise.all(Array.from(worker.calls, (call) => call.settled));
-    // An older node may send a call just after it has confirmed the GOODBYE. That call is declined meanwhile.
+    // The program may exit next, which would lose the responses that the nodes have yet to read.
     await Promise.all(sessions.map(({ link }) => confirmation(link, link.roundTrip())));
     this.#workers.delete(worker);
     this.#index();
@@ -229,7 +229,6 @@ export class Registry implements WorkerListener {
     session.state = "leaving";
     session.announced.clear();
     await notice(link, "GOODBYE", {});
-    await link.roundTrip();
     link.release();
   }
 
@@ -277,16 +276,9 @@ function confirmation(link: Link, response: Promise<unknown>): Promise<void> {
   });
 }
 
-/**
- * Selects the registration that a call is for. offer_locs may also have locs that the node added for a supervised
- * worker. Older nodes omit it, and then the most general registration with the requested locs is taken.
- */
-function bestMatch(candidates: Registration[], { offer_locs, locs }: WireCall): Registration | undefined {
+/** Selects the registration that a call is for. The node omits offer_locs only if that registration has no locs. */
+function bestMatch(candidates: Registration[], { offer_locs = [] }: WireCall): Registration | undefined {
   if (candidates.length < 2) return candidates[0];
-  const stopped = ({ worker }: Registration) => Number(worker.state === "stopped");
-  const matches = offer_locs
-    ? candidates.filter((each) => each.locs.every((loc) => offer_locs.includes(loc)))
-    : candidates.filter((each) => locs.every((loc) => each.locs.includes(loc)));
-  const order = offer_locs ? -1 : 1;
-  return matches.sort((a, b) => order * (a.locs.length - b.locs.length) || stopped(a) - stopped(b))[0] ?? candidates[0];
+  const matches = candidates.filter(({ locs }) => locs.length === offer_locs.length && locs.every((loc) => offer_locs.includes(loc)));
+  return matches.find(({ worker }) => worker.state !== "stopped") ?? matches[0] ?? candidates[0];
 }

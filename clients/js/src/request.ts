@@ -289,7 +289,7 @@ export class Request<Paths = Untyped> {
   }
 }
 
-// Older nodes reject strict mode, so only requests that need it use it.
+// Only requests that need strict mode use it, because it rejects the fields that a program may add to message().
 function needsStrict(command: WireCommand): boolean {
   const { key, prefer, at_each, require_shards, for_each, optional, input, after, refs } = command;
   return (key ?? prefer ?? at_each ?? require_shards ?? for_each ?? optional ?? input ?? after ?? refs?.["/key"]) !== undefined;

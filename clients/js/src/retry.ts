@@ -46,8 +46,8 @@ function isOverload({ code, executed, details }: MpregError): boolean {
 }
 
 /**
- * Reports whether no command has started. Older nodes do not mark an error as partial, so one about a command of a
- * graph proves nothing unless it has a detail that they never set.
+ * Reports whether no command has started. A mistake would run a command twice, so the mere absence of partial is not
+ * trusted for a graph or a fan-out: an error about one of its commands counts only if the node is draining.
  */
 export function notStarted(request: WireRequest, { executed, details }: MpregError): boolean {
   if (executed !== "no" || details.partial) return false;

@@ -99,7 +99,7 @@ test("a partly executed graph is not repeated even if its node is draining", asy
   const other = cluster.call("other");
   const graphRequest = await peer.next();
   peer.fail(await peer.next(), 1012, draining);
-  peer.fail(graphRequest, 1012, { executed: "no", command: "g" }); // an older node does not set partial
+  peer.fail(graphRequest, 1012, { executed: "no", command: "g" }); // the absence of partial is no proof
   assert.deepEqual(await graph, [1012, "no"]);
   assert.equal((await (await b.next()).answer()).cmds[0].fun, "other");
   await other;
@@ -315,10 +315,12 @@ test("a stream is acknowledged, canceled when left, and not retried after an ite
   const stream = cluster.stream("count");
   const first = stream.next();
   const { u, window } = await peer.next();
-  for (let n = 0; n < window; n++) peer.send({ role: "rpc-item", u, n, item: n });
+  const items = Array.from({ length: window }, (_, n) => JSON.stringify({ role: "rpc-item", u, n, item: n }));
+  for (const item of items) peer.send(item);
+  await peer.sync(); // a reader that ran out of items could let the window grow
   assert.equal((await first).value, 0);
   for await (const item of stream) if (item === 20) break;
-  assert.deepEqual([await peer.next(), await peer.next()], [{ role: "ack", u, n: 16 }, { role: "cancel", u }]);
+  assert.deepEqual([await peer.next(), await peer.next()], [{ role: "ack", u, n: 16, bytes: items.slice(0, 16).join("").length }, { role: "cancel", u }]);
 
   const broken = cluster.with({ idempotent: true }).stream("count");
   const item = broken.next();

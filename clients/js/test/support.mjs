@@ -75,7 +75,10 @@ class Peer extends Queue {
 
   fail({ u }, code, details) { this.send({ role: "rpc-response", u, error: { code, message: "scripted", details } }); }
 
-  call(u, command, fields) { this.send({ role: "internal-rpc", u, command, args: [], kwargs: {}, locs: [], headers: {}, ...fields }); }
+  call(u, command, fields) {
+    const credit = fields?.stream ? { window: 64, window_bytes: 1 << 20 } : {};
+    this.send({ role: "internal-rpc", u, command, args: [], kwargs: {}, locs: [], headers: {}, ...credit, ...fields });
+  }
 
   /** Responds to the next message, and returns it. */
   async answer(value) {

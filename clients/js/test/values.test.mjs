@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
 import { client, connected, failure, fakeNode, load, outcome, test } from "./support.mjs";
 
-const cborNode = (t) => fakeNode(t, { protocol: "mpreg.cbor" });
+const cborNode = (t) => fakeNode(t); // it selects the first subprotocol, which must be mpreg.cbor
 
 /** Returns a binary message whose only attachment is at a pointer. */
 function withAttachment(message, pointer, hex) {
@@ -14,7 +14,7 @@ function withAttachment(message, pointer, hex) {
 
 test("values have exact JSON forms, also on a node without attachments", async (t) => {
   const cbor = await load("cborg");
-  const { cluster, peer } = await connected(t, [await fakeNode(t)], { cbor });
+  const { cluster, peer } = await connected(t, [await fakeNode(t, { protocol: "mpreg" })], { cbor });
   for (const [value, want] of [
     [[2n ** 64n + 1n, -5n, 2 ** 60, -0], "[18446744073709551617,-5,1.152921504606847e+18,-0]"],
     [[Buffer.from("xhi").subarray(1), new Uint8Array([1, 2]).buffer, new DataView(new Uint8Array([0, 255]).buffer, 1)], '[{"type":"Buffer","data":[104,105]},"AQI=","/w=="]'],

@@ -82,9 +82,9 @@ test("a generator respects the window, and a cancellation ends even one that nev
   assert.deepEqual([await closed.next(), await closed.next()], ["w1", "w2"]);
 });
 
-test("a call finds its registration even if the node has added locs", async (t) => {
+test("a call runs the registration that the node selected", async (t) => {
   const { peer } = await registered(t, { f: [{ run: () => "any" }, { locs: ["a"], run: () => "a" }, { locs: ["a", "b"], run: () => "ab" }] });
-  for (const [fields, want] of [[{ offer_locs: ["a", "zone"] }, "a"], [{ offer_locs: ["zone"] }, "any"], [{ locs: ["b"] }, "ab"], [{ locs: ["b"], offer_locs: [] }, "any"], [{}, "any"]]) {
+  for (const [fields, want] of [[{ offer_locs: ["a"] }, "a"], [{ locs: ["a"], offer_locs: ["a", "b"] }, "ab"], [{ locs: ["b"], offer_locs: [] }, "any"], [{}, "any"]]) {
     peer.call("w", "f", fields);
     assert.equal((await peer.next()).answer, want);
   }
