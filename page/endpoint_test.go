@@ -63,6 +63,7 @@ func TestProblemsEndpoint(t *testing.T) {
 		want          string
 	}{
 		"a problem":        {"secret", deadNode, http.StatusOK, `"title":"Node a is dead"`},
+		"no recent calls":  {"secret", `{"nodes":[{"member":{"state":"alive"},"activity":[{"name":"f","shards":[{}]}]}]}`, http.StatusOK, "{}"},
 		"no token":         {"", deadNode, http.StatusUnauthorized, ""},
 		"a wrong token":    {"guess", deadNode, http.StatusUnauthorized, ""},
 		"invalid JSON":     {"secret", `{"nodes":[7]}`, http.StatusBadRequest, "invalid sample"},
@@ -126,11 +127,12 @@ func TestProblemsEndpointLimitsViewers(t *testing.T) {
 
 func FuzzProblemsEndpoint(f *testing.F) {
 	const activity = `[{"name":"f","locs":["a"],"took":[1,0,5],"failed":2,"errors":3,"rejected":1,"running":1,"oldest_ms":9e3,
-		"shards":[{"name":"f","locs":["b"],"lost":"died","errors":1,"unroutable":1}]}]`
+		"recent":{"seconds":2,"took":[1,0,5],"failed":2,"errors":3,"faults":1,"rejected":1},
+		"shards":[{"name":"f","locs":["b"],"lost":"died","errors":1,"unroutable":1,"recent":{"seconds":2,"errors":1,"faults":1,"unroutable":1}}]}]`
 	f.Add(deadNode)
 	f.Add(`{"nodes":[{"member":{"name":"a","state":"alive","recent_crashes":3,"certificates":{"ca":"2020-01-01T00:00:00Z"},
 		"functions":[{"name":"f","signature":"()"},{"name":"f","signature":"(int)"}]},"status":{"cpus":1,"workers":[{"recent_crashes":4}]},
-		"seconds":2,"activity":` + activity + `,"increase":` + activity + `,"errors":[{"code":1006,"error":{"function":"f","node":"a"}},{}]}]}`)
+		"seconds":2,"activity":` + activity + `,"errors":[{"code":1006,"error":{"function":"f","node":"a"}},{}]}]}`)
 	s := nodetest.NewServer(f, mpreg.Config{})
 	page.Add(s)
 	nodetest.Run(f, s)

@@ -13,7 +13,7 @@ export class Catalogs {
   get headers() { return { "mpreg.call.catalogs": [...this.#known.keys()].slice(0, maxDigests).join(",") }; }
 
   /**
-   * Fills in the functions that the node has omitted. An older node sends no digests, and omits nothing.
+   * Fills in the functions that the node has omitted. If an interceptor has made it send the whole listing, there are no digests.
    * @param {(Member & {catalog?: string})[]} members in the order of the response
    */
   complete(members) {

@@ -10,8 +10,8 @@ import { el, time } from "./dom.mjs";
 const titles = { node: "Certificate", ca: "CA", client_ca: "Client CA" };
 
 /**
- * Returns a node's certificates, the first to expire first. Gossip has them even if the node cannot be asked, but an
- * older node has them only in its status.
+ * Returns a node's certificates, the first to expire first. Its status shows a renewal first, but gossip has them
+ * even if the node cannot be asked.
  * @param {Member} member
  * @param {Status} [status]
  */

@@ -1,11 +1,11 @@
 // @ts-check
 // Sends what the page has read to its node, which finds the problems in it. See internal/diagnosis for the format.
 
-import { counters, isIdle } from "./monitor.mjs";
+import { isIdle } from "./monitor.mjs";
 import { codes } from "./mpreg.mjs";
 import { reachable } from "./watch.mjs";
 
-/** @import { Activity, Counts, Monitor } from "./monitor.mjs" */
+/** @import { Monitor } from "./monitor.mjs" */
 /** @import { Member, Snapshot } from "./snapshot.mjs" */
 /** @import { Watch } from "./watch.mjs" */
 
@@ -95,24 +95,6 @@ function node(member, monitor) {
   const activity = omitsIdle ? monitor.activity.filter((entry) => !isIdle(entry)) : monitor.activity;
   return {
     ...known, status, activity, seconds: monitor.measured ? monitor.seconds : 0,
-    increase: activity.filter((entry) => !("recent" in entry)) // only older nodes do not report their recent calls
-      .map((entry) => ({ ...increase(monitor, entry), shards: entry.shards?.map((shard) => increase(monitor, entry, shard)) })),
     failure: failure?.message, failures: failure?.code === codes.permissionDenied ? 0 : monitor.failures,
   };
-}
-
-/**
- * Returns how much the counters of an entry, or of one of its shards, have grown in the monitor's window.
- * @param {Monitor} monitor
- * @param {Activity} entry
- * @param {Activity} [shard]
- */
-function increase(monitor, entry, shard) {
-  /** @type {Counts} */
-  const total = { took: [] };
-  for (const counts of monitor.increases(entry, shard).list) {
-    for (const [i, n] of counts.took.entries()) total.took[i] = (total.took[i] ?? 0) + n;
-    for (const name of counters) if (counts[name]) total[name] = (total[name] ?? 0) + counts[name];
-  }
-  return { name: entry.name, locs: (shard ?? entry).locs, ...total };
 }

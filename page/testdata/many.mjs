@@ -24,7 +24,10 @@ const answers = {
     cpus: 4, cpu_seconds: (performance.now() / 10_000) * (1 + (i % 7)), memory_bytes: (40 + (i % 11)) << 20,
     linked: steps.flatMap((s) => [id((i + s) % n), id((i + n - s) % n)]),
   }),
-  "mpreg.activity": (i) => members[i].functions.map(({ name, locs }) => ({ name, locs, failed: 0, took: [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 40 * ++asked, asked] })),
+  "mpreg.activity": (i) => members[i].functions.map(({ name, locs }) => {
+    const took = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 40 * ++asked, asked];
+    return { name, locs, failed: 0, took, recent: { seconds: 60, took } };
+  }),
 };
 
 export class Cluster {

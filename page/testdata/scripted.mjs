@@ -18,13 +18,13 @@ const fake = {
   /** The calls that were denied, as "function on node". */
   denials: [],
   /**
-   * By name. version is "current", "released" (no keywords) or "first" (no mpreg.activity). denies lists functions.
+   * By name. denies lists functions.
    * status and member are further fields of mpreg.status and mpreg.peers.
    */
   nodes: {},
   /** Adds or restarts a node. Each entry of growth is an entry of mpreg.activity, whose counters are increments. */
   start(name, growth, more) {
-    fake.nodes[name] = { id: `${name}-${fake.polls}`, name, incarnation: fake.polls, state: "alive", version: "current", growth, totals: {}, errors: [], requests: [], ...more };
+    fake.nodes[name] = { id: `${name}-${fake.polls}`, name, incarnation: fake.polls, state: "alive", growth, totals: {}, history: [], errors: [], requests: [], ...more };
   },
   /** A histogram of n calls of 1 to 2 ms, or of a later bucket. */
   took: (n, bucket = 11) => [...Array(bucket).fill(0), n],
@@ -45,6 +45,24 @@ function grow(before, step) {
   return total;
 }
 
+/** The polls whose calls are recent. A real node reports a minute, for which each test of a recovery would have to wait. */
+const recentPolls = 5;
+
+/** Adds the recent calls to an entry of mpreg.activity, given its latest increments. */
+function withRecent(entry, steps, seconds) {
+  const { took, failed, canceled, late, errors, unroutable, rejected, timed_out, partial } = steps.reduce(grow, grow(undefined, {}));
+  const counts = { failed: failed - canceled, canceled: canceled + late, errors, faults: unroutable + timed_out, unroutable, rejected, timed_out, partial };
+  const recent = Object.fromEntries(Object.entries({ seconds, took: took.length > 0 && took, ...counts }).filter(([, value]) => value));
+  return { ...entry, recent, shards: entry.shards?.map((shard, i) => withRecent(shard, steps.map((step) => step.shards[i]), seconds)) };
+}
+
+function activity({ totals, history }) {
+  return Object.values(totals).map((entry) => {
+    const steps = entry.idle ? [] : history.flat().filter(({ name, locs }) => `${[name, locs]}` === `${[entry.name, entry.locs]}`);
+    return withRecent(entry, steps, 2 * history.length);
+  });
+}
+
 const fail = (code, message) => { throw Object.assign(new Error(message), { code }); };
 
 const functions = {
@@ -53,16 +71,17 @@ const functions = {
     fake.polls++;
     return Object.values(fake.nodes).map((node) => {
       for (const step of node.growth) node.totals[[step.name, step.locs]] = grow(node.totals[[step.name, step.locs]], step);
+      node.history = [...node.history, structuredClone(node.growth)].slice(-recentPolls);
       const registrations = node.growth.filter((e) => e.took && node.state === "alive").map(({ name, locs, signature }) => ({ name, locs, signature }));
       return { id: node.id, name: node.name, incarnation: node.incarnation, state: node.state, since: new Date(epoch).toISOString(), resources: [], functions: registrations, ...node.member };
     });
   },
-  "mpreg.status": ({ version, status }) => ({
+  "mpreg.status": ({ status }) => ({
     cluster_id: "fake", state: "running", uptime_seconds: 2 * fake.polls, in_flight: 1, links: 1,
-    ...(version === "current" && { cpus: 4, cpu_seconds: 3 * fake.polls, memory_bytes: 48 << 20 }),
+    cpus: 4, cpu_seconds: 3 * fake.polls, memory_bytes: 48 << 20,
     ...status,
   }),
-  "mpreg.activity": (node) => (node.version === "first" ? fail(codes.notFound, "no such function") : Object.values(node.totals)),
+  "mpreg.activity": activity,
   "mpreg.requests": (node, keywords) => (keywords?.errors ? node.errors : node.requests),
 };
 
@@ -85,7 +104,6 @@ export class Cluster {
       fake.denials.push(`${name} on ${denier}`);
       fail(codes.permissionDenied, `${name} is denied`);
     }
-    if (keywords && node.version !== "current") fail(codes.invalidArgument, "unexpected keyword argument");
     let result = functions[name](node, keywords);
     if (name === "mpreg.activity" && this.#headers?.["mpreg.call.idle"]) {
       fake.briefPolls++;
