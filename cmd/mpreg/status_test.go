@@ -13,10 +13,13 @@ import (
 var statusTime = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
 
 func TestStatusText(t *testing.T) {
+	const zeros = "node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\n" +
+		"cpu         0s so far, on 0 cores\nmemory      0 B\n"
 	for name, test := range map[string]struct{ answer, want string }{
 		"all": {
 			`{"node":"n1","node_id":"01","cluster_id":"c\u001b1","url":"ws://h:1","state":"draining","uptime_seconds":3725.6,"links":4,"in_flight":2,
-			"functions":7,"goroutines":31,"members":{"alive":3,"suspect":0,"dead":1,"left":2,"new":1},"seeds":[],"mood":"good"}`,
+			"functions":7,"goroutines":31,"cpu_seconds":61.25,"cpus":4,"memory_bytes":52428800,
+			"members":{"alive":3,"suspect":0,"dead":1,"left":2,"new":1},"seeds":[],"mood":"good"}`,
 			`node        n1
 id          01
 cluster     c\x1b1
@@ -27,6 +30,8 @@ links       4
 in flight   2
 functions   7
 goroutines  31
+cpu         1m1.25s so far, on 4 cores
+memory      50.0 MiB
 members     3 alive, 2 left, 1 dead
 `,
 		},
@@ -38,6 +43,8 @@ links       0
 in flight   0
 functions   0
 goroutines  0
+cpu         0s so far, on 0 cores
+memory      0 B
 leases      3, 1023 B in memory, 1.5 GiB on disk
 ejected     n2, n3
 ignoring    cl\x1b[2Jassify: 1 still running after timeout or cancellation
@@ -46,11 +53,11 @@ ignoring    train: 2 still running after timeout or cancellation
 		},
 		"leases in memory": {
 			`{"node":"n1","leases":{"count":1,"memory_bytes":65536}}`,
-			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\nleases      1, 64.0 KiB in memory\n",
+			zeros + "leases      1, 64.0 KiB in memory\n",
 		},
 		"missing shards": {
 			`{"node":"n1","missing_shards":21}`,
-			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\nshards      21 missing from fan-outs since the node started\n",
+			zeros + "shards      21 missing from fan-outs since the node started\n",
 		},
 		"build and certificates": {
 			`{"node":"n1","version":"v2.1.0","mpreg_version":"v0.3.0",
@@ -63,6 +70,8 @@ links        0
 in flight    0
 functions    0
 goroutines   0
+cpu          0s so far, on 0 cores
+memory       0 B
 certificate  expired 2h ago, at 2030-03-01 10:00 UTC
 ca           expires in 10d, at 2030-03-11 12:00 UTC; due for renewal
 client ca    expires in 8h, at 2030-03-01 20:00 UTC
@@ -70,7 +79,7 @@ client ca    expires in 8h, at 2030-03-01 20:00 UTC
 		},
 		"the least": {
 			`{"node":"n1"}`,
-			"node        n1\nuptime      0s\nlinks       0\nin flight   0\nfunctions   0\ngoroutines  0\n",
+			zeros,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
