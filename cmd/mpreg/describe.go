@@ -103,8 +103,8 @@ func writeDescriptions(w io.Writer, list []description, offered []offering) erro
 	return err
 }
 
-// undescribed returns the offers of the described function that list lacks: their
-// nodes did not respond, or the answering node is older and reports only one signature.
+// undescribed returns the offers of the described function that list lacks, because their
+// nodes did not respond.
 func undescribed(list []description, offered []offering) (missing []offering) {
 	described := make([]offer, len(list))
 	for i := range list {

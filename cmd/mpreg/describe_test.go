@@ -163,7 +163,7 @@ func TestDescribeVersions(t *testing.T) {
 			"f()\n  nodes       a (other nodes have a different version)\n  idempotent  no\n\n" +
 				"f() int\n  nodes       b,c (other nodes have a different version)\n  idempotent  no\n",
 		},
-		"an older node describes one": {
+		"the nodes of one do not respond": {
 			[]description{{offer: before}},
 			"f()\n  nodes       a\n  idempotent  no\n\nf() int\n  nodes    b,c\n  details  not available\n",
 		},

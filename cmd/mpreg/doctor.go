@@ -142,7 +142,7 @@ type examination struct {
 	steps []finding
 
 	clusterID   string // empty if the caller may not read the node's status
-	nodeVersion string // of the library; empty if the node is old, or the caller may not read its status
+	nodeVersion string // of the library; empty if the caller may not read the node's status
 }
 
 // run takes the steps in the order in which a client depends on them.

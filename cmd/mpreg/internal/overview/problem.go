@@ -25,7 +25,7 @@ type Problem struct {
 	Detail string `json:"-"`
 }
 
-// kindNames has the kinds in JSON, where they differ. Scripts rely on the released ones, which are coarser than those of the rules.
+// kindNames has the kinds in JSON, where they differ. Those are documented for scripts, and coarser than the kinds of the rules.
 var kindNames = map[diagnosis.Kind]string{
 	diagnosis.Dead: "node", diagnosis.Suspect: "node", diagnosis.NotResponding: "node",
 	diagnosis.Failing: "errors", diagnosis.Unroutable: "errors", diagnosis.TimedOut: "errors",

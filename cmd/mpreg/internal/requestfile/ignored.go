@@ -12,8 +12,8 @@ import (
 )
 
 // IgnoredFields lists the fields of a request that have no effect. Nodes accept them for the sake of
-// older and newer clients, but in a file they are probably mistakes. A field that only spells out its
-// default is not listed, and neither are "role" and "u", which every message has.
+// newer clients and those of the original mpreg, but in a file they are probably mistakes. A field that only
+// spells out its default is not listed, and neither are "role" and "u", which every message has.
 func IgnoredFields(data []byte) []IgnoredField {
 	var l linter
 	request := &scope{members: membersOf(string(data)), embed: func(object string) string { return object }}
