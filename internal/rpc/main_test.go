@@ -37,7 +37,14 @@ type endpoint struct {
 	onRequest func(id uint64) // if set, replaces requests and runs on the read loop
 }
 
-func (e *endpoint) Hello(*wire.Hello)               { e.peer.Accept() }
+func (e *endpoint) Hello(h *wire.Hello) {
+	if err := h.CheckVersion(); err != nil {
+		e.peer.Reject(err)
+		return
+	}
+	e.peer.Accept()
+}
+
 func (e *endpoint) Cancel(id uint64)                { e.events <- canceled(id) }
 func (e *endpoint) Input(uint64) *rpc.InputReceiver { return nil }
 func (e *endpoint) Credit(_, items, size uint64)    { e.events <- fmt.Sprint("credit ", items, size) }

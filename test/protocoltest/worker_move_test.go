@@ -112,7 +112,7 @@ func TestWorkerIsNotAskedToMove(t *testing.T) {
 		period time.Duration
 	}{
 		"no other node":       {0, `"stop_notice":true,`, time.Second},
-		"a released SDK":      {1, "", time.Second},
+		"no notice":           {1, "", time.Second},
 		"early in the period": {1, `"stop_notice":true,`, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
