@@ -22,7 +22,8 @@ func TestHTTPRejectsMalformedQuery(t *testing.T) {
 		h.register("text", readText)
 		for _, query := range []string{
 			"at=us;timeout=2s", "at=10%", "wait&%zz", "at=", "each=", "prefer=", "key=", "key=a&key=b", "key=%ff", "=1", "Key=a",
-			"timeout=soon&timeout=2s", "envelope&envelope", "header=a", "header=:b", "header=a:1&header=a:2", "header=a:%ff",
+			"timeout=soon", "timeout=1s&timeout=2s", "node=a&node=b", "wait&wait=false", "envelope&envelope",
+			"header=a", "header=:b", "header=a:1&header=a:2", "header=a:%ff",
 		} {
 			for call, body := range map[string]string{
 				"POST never": "1", "PUT text": "1", "POST /run": strings.Replace(echoGraph, "echo", "never", 1),
@@ -36,8 +37,7 @@ func TestHTTPRejectsMalformedQuery(t *testing.T) {
 		} {
 			h.expect(413, limit, "POST never?"+query, "", strings.NewReader("1"))
 		}
-		// Released nodes accept these.
-		for _, query := range []string{"node=", "wait", "&timeout=1s&&timeout=2s&", "node=gone&node="} {
+		for _, query := range []string{"node=", "wait", "&timeout=1s&&wait&"} {
 			h.expect(200, "1\n", "POST echo?"+query, "", strings.NewReader("1"))
 		}
 	})
