@@ -41,7 +41,7 @@ from ._settings import LARGEST
 from ._window import WINDOW
 from ._worker import THREADS, Worker
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 
 __all__ = [
     "CANCELED",
