@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -9,12 +10,15 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// TestReleased: a script that was written for a released command line works with
-// today's. testdata/released.txt has a fact a line: what was accepted ("may") stays
-// so, and what was demanded ("must") does not become more. With -v the test prints
-// the facts that are new; the next release appends them.
+var recordRelease = flag.Bool("release.record", false, "write the facts of today's command line to testdata/released.txt, for a release")
+
+// TestReleased checks that a script for the previous release's command line works with today's. testdata/released.txt
+// has one fact a line. What was accepted ("may") stays so, and no more is demanded ("must"), unless an upgrade step
+// names the command or flag.
 func TestReleased(t *testing.T) {
 	var out bytes.Buffer
 	line, err := parse(t.Context(), []string{"complete"}, stdio{out: &out, err: &out})
@@ -22,28 +26,41 @@ func TestReleased(t *testing.T) {
 		t.Fatal(err)
 	}
 	today := factsOf(line.Model.Node, "mpreg")
-	text, err := os.ReadFile("testdata/released.txt")
+	const file = "testdata/released.txt"
+	if *recordRelease {
+		testkit.Must(t, os.WriteFile(file, []byte(strings.Join(today, "\n")+"\n"), 0o600))
+	}
+	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	released := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if len(released) < 505 {
-		t.Errorf("testdata/released.txt has lost lines: there are %d", len(released))
+	steps := testkit.ReadUpgradeSteps(t)
+	wantStep := func(change, fact string) {
+		if subject := subjectOf(fact); !steps.Mention(subject) {
+			t.Errorf("%s: %s. Undo that, or add a step with `%s` to docs/UPGRADING.md", change, fact, subject)
+		}
 	}
 	for _, fact := range released {
 		if strings.HasPrefix(fact, "may ") && !slices.Contains(today, fact) {
-			t.Errorf("released, and not so any more: %s", fact)
+			wantStep("no longer true", fact)
 		}
 	}
 	for _, fact := range today {
-		switch {
-		case slices.Contains(released, fact):
-		case strings.HasPrefix(fact, "must ") && concerns(fact, released):
-			t.Errorf("not demanded by what was released: %s", fact)
-		default:
-			t.Logf("new: %s", fact)
+		if strings.HasPrefix(fact, "must ") && !slices.Contains(released, fact) && concerns(fact, released) {
+			wantStep("newly demanded", fact)
 		}
 	}
+}
+
+// subjectOf returns the flag that a fact is about, or else its command.
+func subjectOf(fact string) string {
+	_, fact, _ = strings.Cut(fact, " ")
+	command, rest, _ := strings.Cut(fact, ": ")
+	if name, _, _ := strings.Cut(rest, " "); strings.HasPrefix(name, "--") {
+		return name
+	}
+	return command
 }
 
 // concerns reports whether a demand can fail a line that used to work: its command

@@ -39,8 +39,8 @@ func TestAppendCancelEscapes(t *testing.T) {
 }
 
 func TestStopVectors(t *testing.T) {
-	eachVector(t, "worker_stopping.json", func(t *testing.T, v vector, released bool) {
+	eachVector(t, "worker_stopping.json", func(t *testing.T, v vector) {
 		notice := load[struct{ Condition string }](t, v.Decoded)
-		checkMessage(t, compact(string(v.Message)), wire.StopMessage(notice.Condition), released)
+		checkMessage(t, compact(string(v.Message)), wire.StopMessage(notice.Condition))
 	})
 }

@@ -71,10 +71,10 @@ func (v textVector) name() string { return v.Name }
 
 // runTexts is like runFrames for catalogs and deltas.
 func runTexts[T any](t *testing.T, file string, read func(string) (*T, error), write func([]byte, *T) ([]byte, error)) {
-	eachVector(t, file, func(t *testing.T, v textVector, released bool) {
+	eachVector(t, file, func(t *testing.T, v textVector) {
 		got, err := read(string(v.Text))
 		if v.Error != nil {
-			checkError(t, v.Error, err, released)
+			checkError(t, v.Error, err)
 			return
 		}
 		if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestSniffVectors(t *testing.T) {
-	eachVector(t, "head.json", func(t *testing.T, v vector, _ bool) {
+	eachVector(t, "head.json", func(t *testing.T, v vector) {
 		if got, want := wire.Sniff([]byte(v.Message)), (wire.Envelope{Role: v.Role, U: v.U}); got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}

@@ -124,7 +124,7 @@ func TestWorkerResponseVectors(t *testing.T) {
 }
 
 func TestWorkerCallVectors(t *testing.T) {
-	eachVector(t, "worker_call.json", func(t *testing.T, v vector, released bool) {
+	eachVector(t, "worker_call.json", func(t *testing.T, v vector) {
 		in := load[struct {
 			U           string            `json:"u"`
 			Command     string            `json:"command"`
@@ -152,7 +152,7 @@ func TestWorkerCallVectors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkMessage(t, string(v.Message), string(got), released)
+		checkMessage(t, string(v.Message), string(got))
 	})
 }
 
@@ -302,13 +302,13 @@ func TestWorkerCallReadsBack(t *testing.T) {
 }
 
 func TestNoticeResponseVectors(t *testing.T) {
-	eachVector(t, "worker_response.json", func(t *testing.T, v vector, released bool) {
+	eachVector(t, "worker_response.json", func(t *testing.T, v vector) {
 		in := load[struct {
 			U     string          `json:"u"`
 			R     string          `json:"r"`
 			Error *wire.JSONError `json:"error"`
 		}](t, v.Decoded)
-		checkMessage(t, string(v.Message), string(wire.AppendNoticeResponse(nil, in.U, in.R, in.Error.Decoded())), released)
+		checkMessage(t, string(v.Message), string(wire.AppendNoticeResponse(nil, in.U, in.R, in.Error.Decoded())))
 	})
 }
 

@@ -22,7 +22,7 @@ func TestNestingKnowsItsFunctions(t *testing.T) {
 		"an inner one":          {short, "inner", true},
 		"another":               {short, "other", false},
 		"too many to list":      {long, "other", true},
-		"from an older release": {(&Nesting{Calls: 1}).Enter("inner"), "other", true},
+		"without the outermost": {(&Nesting{Calls: 1}).Enter("inner"), "other", true},
 	} {
 		if got := row.nesting.MayInclude(row.function); got != row.want {
 			t.Errorf("%s: got %v, want %v", name, got, row.want)

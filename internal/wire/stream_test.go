@@ -15,13 +15,13 @@ import (
 
 // checkEncoding compares messages that only nodes send with the vectors in file.
 func checkEncoding[T any](t *testing.T, file, role string, write func([]byte, T) ([]byte, string, error)) {
-	eachVector(t, file, func(t *testing.T, v vector, released bool) {
+	eachVector(t, file, func(t *testing.T, v vector) {
 		got, u, err := write([]byte("kept"), load[T](t, v.Decoded))
 		message, kept := strings.CutPrefix(string(got), "kept")
 		if err != nil || !kept {
 			t.Fatalf("%v: %s", err, got)
 		}
-		checkMessage(t, string(v.Message), message, released)
+		checkMessage(t, string(v.Message), message)
 		if h := wire.Sniff([]byte(v.Message)); h.Role != role || h.U != u {
 			t.Errorf("sniffed %+v", h)
 		}

@@ -36,7 +36,7 @@ func TestConvertKeepsTheKindOfNumbers(t *testing.T) {
 	}
 }
 
-// Older nodes pass a decimal fraction to their workers as a decimal, so the floats of an SDK must not become one.
+// A worker may get a decimal fraction as a decimal, so the floats of an SDK must not become one.
 func TestConvertLeavesFloatsAsFloats(t *testing.T) {
 	const text = "[0.1, 2.0, -0.0, 1e-7, 1e-07, 2.5e-05, 1.7e+18, 1e+21]"
 	want, err := codec.Raw(codec.JSON{}, []byte(text)).In(codec.CBOR{})

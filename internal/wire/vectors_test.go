@@ -95,14 +95,14 @@ func raws(texts map[string]string) map[string]codec.Value {
 func run[T any](t *testing.T, file string, decode func([]byte) (T, error),
 	want func(*testing.T, []byte) T, written func(T) ([]byte, error),
 ) {
-	eachVector(t, file, func(t *testing.T, v vector, released bool) {
+	eachVector(t, file, func(t *testing.T, v vector) {
 		message := []byte(v.Message)
 		got, err := decode(message)
 		if string(message) != string(v.Message) {
 			t.Fatal("decoding changed the message")
 		}
 		if v.Error != nil {
-			checkError(t, v.Error, err, released)
+			checkError(t, v.Error, err)
 			return
 		}
 		if err != nil {
@@ -118,16 +118,27 @@ func run[T any](t *testing.T, file string, decode func([]byte) (T, error),
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkMessage(t, string(v.Written), string(out), released)
+		checkMessage(t, string(v.Written), string(out))
 	})
 }
 
-func checkError(t *testing.T, want *expectedError, err error, released bool) {
+// eachVector runs a test with each vector of a file.
+func eachVector[V interface{ name() string }](t *testing.T, file string, test func(t *testing.T, v V)) {
 	t.Helper()
-	if released {
-		checkReleasedError(t, want, err)
-		return
+	for _, v := range vectors[V](t, file) {
+		t.Run(v.name(), func(t *testing.T) { test(t, v) })
 	}
+}
+
+func checkMessage(t *testing.T, want, got string) {
+	t.Helper()
+	if got != want {
+		t.Errorf("written:\n got %s\nwant %s", got, want)
+	}
+}
+
+func checkError(t *testing.T, want *expectedError, err error) {
+	t.Helper()
 	e, ok := errors.AsType[*rpcerr.Error](err)
 	if !ok {
 		t.Fatalf("want a *rpcerr.Error with code %d, got %v", want.Code, err)

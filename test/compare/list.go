@@ -16,11 +16,11 @@ import (
 // An Entry describes differences that are known, and have one cause.
 type Entry struct {
 	Parts    []string           // the parts of the suite that find the differences
-	Releases []string           // the releases that differ from the working tree, by their first seven digits
 	Input    map[string]Pattern // by dimension; a dimension that is not named may have any value
 	Was, Now Pattern            // each may be omitted if there is a Change
 	Change   string             // "more" or "less" if only a figure that has changed in that direction matches
 	Reason   string
+	Step     string // the bold words with which its step in docs/UPGRADING.md begins
 
 	File string `toml:"-"` // the name of the list
 }
@@ -58,14 +58,14 @@ func (e *Entry) names(program Input) bool {
 	return true
 }
 
-func (e *Entry) validate(parts, releases []string) error {
+func (e *Entry) validate(parts, steps []string) error {
 	switch {
 	case e.Reason == "":
 		return errors.New("it has no reason")
 	case !isSelection(e.Parts, parts):
 		return fmt.Errorf("its parts are %q, want some of %q", e.Parts, parts)
-	case !isSelection(e.Releases, releases):
-		return fmt.Errorf("its releases are %q, want some of %q", e.Releases, releases)
+	case !slices.Contains(steps, e.Step):
+		return fmt.Errorf("its step is %q, want the bold opening of a step in docs/UPGRADING.md: one of %q", e.Step, steps)
 	case e.Change != "" && e.Change != more && e.Change != less:
 		return fmt.Errorf("its change is %q, want %q or %q", e.Change, more, less)
 	case len(e.Input) == 0 || e.Change == "" && (e.Was.expr == nil || e.Now.expr == nil):
@@ -85,8 +85,9 @@ func isSelection(some, all []string) bool {
 // A List holds known differences. A difference belongs to the first entry that matches it.
 type List []*Entry
 
-// ReadList reads a TOML file. Its entries may name only the given parts and releases, because no other would be checked.
-func ReadList(file string, parts, releases []string) (List, error) {
+// ReadList reads a TOML file. Its entries may name only the given parts, because no other would be checked. Each must
+// name one of the given upgrade steps.
+func ReadList(file string, parts, steps []string) (List, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
@@ -100,7 +101,7 @@ func ReadList(file string, parts, releases []string) (List, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	for i, e := range content.Difference {
-		if err := e.validate(parts, releases); err != nil {
+		if err := e.validate(parts, steps); err != nil {
 			return nil, fmt.Errorf("%s: entry %d, %q: %w", file, i+1, e.Reason, err)
 		}
 		e.File = filepath.Base(file)
@@ -108,11 +109,9 @@ func ReadList(file string, parts, releases []string) (List, error) {
 	return content.Difference, nil
 }
 
-// For returns the entries for one part of the suite and one release.
-func (l List) For(part, release string) List {
-	return slices.DeleteFunc(slices.Clone(l), func(e *Entry) bool {
-		return !slices.Contains(e.Parts, part) || !slices.Contains(e.Releases, release)
-	})
+// For returns the entries for one part of the suite.
+func (l List) For(part string) List {
+	return slices.DeleteFunc(slices.Clone(l), func(e *Entry) bool { return !slices.Contains(e.Parts, part) })
 }
 
 // Match sorts differences by the entry that they belong to, and returns the others as unknown.

@@ -13,7 +13,7 @@ const entry = `
 [[difference]]
 reason = "It lost a digit."
 parts = ["values"]
-releases = ["1111111"]
+step = "If you send prices,"
 input.route = 'literal|put'
 input.mixed = ''
 was = '12\.5'
@@ -26,7 +26,7 @@ func readList(t *testing.T, text string) (compare.List, error) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return compare.ReadList(file, []string{"values", "models"}, []string{"1111111", "2222222"})
+	return compare.ReadList(file, []string{"values", "models"}, []string{"If you send times,", "If you send prices,"})
 }
 
 func TestEntryMatchesOnlyItsDifferences(t *testing.T) {
@@ -35,26 +35,25 @@ func TestEntryMatchesOnlyItsDifferences(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		part, release string
-		input         compare.Input
-		was, now      string
-		known         bool
+		part     string
+		input    compare.Input
+		was, now string
+		known    bool
 	}{
-		{"values", "1111111", "value=a route=literal", "12.5", "intact 12.50", true},
-		{"values", "1111111", "route=put", "12.5", "intact 12.50", true},
-		{"models", "1111111", "route=put", "12.5", "intact 12.50", false},
-		{"values", "2222222", "route=put", "12.5", "intact 12.50", false},
-		{"values", "1111111", "route=put-beside", "12.5", "intact 12.50", false},
-		{"values", "1111111", "route=literals", "12.5", "intact 12.50", false},
-		{"values", "1111111", "value=put", "12.5", "intact 12.50", false},
-		{"values", "1111111", "route=put mixed=old-caller", "12.5", "intact 12.50", false},
-		{"values", "1111111", "route=put", "112.5", "intact 12.50", false},
-		{"values", "1111111", "route=put", "12.5", "error", false},
+		{"values", "value=a route=literal", "12.5", "intact 12.50", true},
+		{"values", "route=put", "12.5", "intact 12.50", true},
+		{"models", "route=put", "12.5", "intact 12.50", false},
+		{"values", "route=put-beside", "12.5", "intact 12.50", false},
+		{"values", "route=literals", "12.5", "intact 12.50", false},
+		{"values", "value=put", "12.5", "intact 12.50", false},
+		{"values", "route=put mixed=old-caller", "12.5", "intact 12.50", false},
+		{"values", "route=put", "112.5", "intact 12.50", false},
+		{"values", "route=put", "12.5", "error", false},
 	} {
 		d := compare.Difference{Input: test.input, Was: test.was, Now: test.now}
-		known, unknown := list.For(test.part, test.release).Match([]compare.Difference{d})
+		known, unknown := list.For(test.part).Match([]compare.Difference{d})
 		if (len(known[list[0]]) == 1) != test.known || (len(unknown) == 1) == test.known {
-			t.Errorf("%s of %s: %v\ngot %d known and %d unknown, want known: %v", test.part, test.release, d, len(known), len(unknown), test.known)
+			t.Errorf("%s: %v\ngot %d known and %d unknown, want known: %v", test.part, d, len(known), len(unknown), test.known)
 		}
 	}
 }
@@ -107,7 +106,8 @@ func TestInvalidEntries(t *testing.T) {
 		{`"It lost a digit."`, `""`, "it has no reason"},
 		{`["values"]`, `["values", "value"]`, "its parts are"},
 		{`["values"]`, `[]`, "its parts are"},
-		{`["1111111"]`, `["3333333"]`, "its releases are"},
+		{`"If you send prices,"`, `"If you send"`, `its step is "If you send"`},
+		{`step = "If you send prices,"`, ``, `its step is ""`},
 		{`was = '12\.5'`, ``, "it needs all of input, was and now"},
 		{`now = 'intact.*'`, ``, "it needs all of input, was and now"},
 		{"input.route = 'literal|put'\ninput.mixed = ''", ``, "it needs all of input, was and now"},

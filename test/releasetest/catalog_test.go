@@ -14,7 +14,7 @@ import (
 // TestCatalogChanges checks that a node follows more changes of another version's catalog than fit into a body, and one
 // that is larger than a change in a body may be.
 func TestCatalogChanges(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		bothWays(t, old, today, func(t *testing.T, v, other *version) {
 			owner := serve(t, v, "owner", settings{})
 			peer := serve(t, other, "peer", settings{peers: []*node{owner}})
@@ -46,7 +46,7 @@ func TestCatalogChanges(t *testing.T) {
 // TestReplicaCatalogs checks that a node gets the functions of each replica, whichever version shares or relays them.
 func TestReplicaCatalogs(t *testing.T) {
 	doc := strings.Repeat("d", 4000)
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		bothWays(t, old, today, func(t *testing.T, v, other *version) {
 			awaitReplicas := func(n *node) {
 				client := nodetest.Connect(t, n.url, mpreg.Timeout(patience))

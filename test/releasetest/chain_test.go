@@ -17,7 +17,7 @@ import (
 // TestChains checks that commands that today's nodes would send together also work if either the coordinator or
 // the provider is a released node.
 func TestChains(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	withRelease(t, func(t *testing.T, old, _ *version) {
 		released := serve(t, old, "old-1", settings{})
 		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{released.url}})
 		s.MustRegister("plus", func(a, b int) int { return a + b })
@@ -41,10 +41,9 @@ func TestChains(t *testing.T) {
 	})
 }
 
-// TestChainWithAccessFile checks that a coordinator sends separate commands to a released node, which could not check
-// the registrations of a chain.
+// TestChainWithAccessFile checks that a released node runs a chain that the coordinator has authorized.
 func TestChainWithAccessFile(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	withRelease(t, func(t *testing.T, old, _ *version) {
 		const token = "s3cret"
 		name := filepath.Join(t.TempDir(), "access.toml")
 		rules := fmt.Appendf(nil, "caller = [{name = 'nodes', token = 'sha256:%x', node = true}, {name = 'app', token = 'sha256:%x', call = ['add']}]",

@@ -24,7 +24,7 @@ func four(t *testing.T, old, today *version) map[string]*node {
 // TestCalls: whichever versions the client, the node that it asks and the nodes that run
 // the functions have, every kind of call gives what it always gave.
 func TestCalls(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		nodes := four(t, old, today)
 		for _, client := range []*version{old, today} {
 			for _, by := range []string{"old-1", "new-1"} {

@@ -9,7 +9,7 @@ import (
 // answers what it runs. Callers of both versions, of its own and of other nodes, notice
 // nothing.
 func TestDrain(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		for _, pair := range [][2]*version{{old, today}, {today, old}} {
 			leaving, other := pair[0], pair[1]
 			t.Run(leaving.name+" node", func(t *testing.T) {

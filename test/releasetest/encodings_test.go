@@ -8,7 +8,7 @@ import (
 
 // TestEncodings checks that both versions encode Go values with the same bytes.
 func TestEncodings(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		if diff := cmp.Diff(run(t, old.program, "encodings"), run(t, today.program, "encodings")); diff != "" {
 			t.Errorf("(-released +current):\n%s", diff)
 		}

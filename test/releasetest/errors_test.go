@@ -29,7 +29,7 @@ func TestRegisteredErrors(t *testing.T) {
 	mpreg.RegisterError(2101, (*stockError)(nil))
 	mpreg.RegisterError(2102, errSoldOut)
 	want := stockError{"tea", 1<<64 - 1}
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	withRelease(t, func(t *testing.T, old, _ *version) {
 		relay := serve(t, old, "old-1", settings{})
 		s := nodetest.Serve(t, mpreg.Config{Name: "new-1", Peers: []string{relay.url}})
 		s.MustRegister("order", func() error { return errors.Join(&want, errSoldOut, &stockError{SKU: "milk"}) })

@@ -98,7 +98,7 @@ func has(got, want any) bool {
 // TestJSON: clients and workers in other languages work with nodes of both versions,
 // and through a node of one with what a node of the other offers.
 func TestJSON(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		a := serve(t, old, "old-node", settings{})
 		b := serve(t, today, "new-node", settings{peers: []*node{a}})
 		for _, way := range [][2]*node{{a, b}, {b, a}} {

@@ -52,7 +52,7 @@ func (n *node) await(v *version, what string, ready func(status) bool, flags ...
 
 // TestClusterIDs: nodes of two clusters do not join, whatever their versions.
 func TestClusterIDs(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		for _, pair := range [][2]*version{{old, today}, {today, old}} {
 			first, second := pair[0], pair[1]
 			t.Run(first.name+" first", func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestClusterIDs(t *testing.T) {
 // TestTokenWithoutAuthenticator: nodes that have the same token, and no authenticator,
 // join each other, whichever version dials. One of today turns away a node without it.
 func TestTokenWithoutAuthenticator(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		for _, pair := range [][2]*version{{old, today}, {today, old}} {
 			first, second := pair[0], pair[1]
 			t.Run(first.name+" first", func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestTokenWithoutAuthenticator(t *testing.T) {
 // TestTokens: nodes let each other in by a token, and take each other's word for who
 // a client is.
 func TestTokens(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		a := serve(t, old, "old-node", settings{token: "s3cret"})
 		b := serve(t, today, "new-node", settings{token: "s3cret", peers: []*node{a}})
 		for _, client := range []*version{old, today} {
@@ -128,7 +128,7 @@ func TestTokens(t *testing.T) {
 // TestStrictSecurity has nodes of a release on both sides of a strict one: a seed without credentials, which must
 // stay out, and a node that dials with the token, which must join.
 func TestStrictSecurity(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		outsider := serve(t, old, "outsider", settings{})
 		strict := serve(t, today, "strict", settings{token: "s3cret", strict: true, peers: []*node{outsider}})
 		strict.await(today, "it rejects its seed", func(s status) bool {
@@ -146,9 +146,10 @@ func TestStrictSecurity(t *testing.T) {
 	})
 }
 
-// TestRenewedClientToken checks that a released node ignores the token that a Go client presents on its open connection.
+// TestRenewedClientToken checks that a token that a Go client presents on its open connection does not end that connection
+// to a released node.
 func TestRenewedClientToken(t *testing.T) {
-	eachRelease(t, func(t *testing.T, old, _ *version) {
+	withRelease(t, func(t *testing.T, old, _ *version) {
 		n := serve(t, old, "old", settings{token: "s3cret"})
 		file := filepath.Join(t.TempDir(), "token")
 		testkit.Must(t, os.WriteFile(file, []byte("s3cret"), 0o600))

@@ -2,6 +2,7 @@ package releasetest_test
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -10,6 +11,7 @@ import (
 type node struct {
 	*process
 	name, url string
+	transport http.RoundTripper // nil unless requests need TLS
 }
 
 // settings are what a node is told besides its name.
@@ -73,7 +75,7 @@ func listening(p *process, name string) *node {
 	if !strings.HasPrefix(url, "ws://127.0.0.1:") && !strings.HasPrefix(url, "wss://127.0.0.1:") {
 		p.t.Fatalf("%s says %q, want its URL", name, url)
 	}
-	return &node{p, name, url}
+	return &node{process: p, name: name, url: url}
 }
 
 // urls lists where nodes are, as clients and nodes are told.

@@ -23,7 +23,7 @@ stream from a worker 500
 error 2001 yes
 `, sha256.Sum256([]byte{0, 'a', 0xfe, 0xff}))
 
-	eachRelease(t, func(t *testing.T, old, today *version) {
+	withRelease(t, func(t *testing.T, old, today *version) {
 		a := serve(t, old, "old-node", settings{})
 		b := serve(t, today, "new-node", settings{peers: []*node{a}})
 		test := func(t *testing.T, in testkit.Interpreter) {

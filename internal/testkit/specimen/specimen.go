@@ -2,7 +2,7 @@
 // position, and each struct tag with each kind of content. Tests send them through mpreg, and compare the outcome with
 // that of encoding/json, or of a release.
 //
-// It imports nothing of mpreg, so that test/releasetest can compile it against every release.
+// It imports nothing of mpreg, so that test/releasetest can compile it against the previous release.
 package specimen
 
 import (

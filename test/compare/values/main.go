@@ -3,7 +3,7 @@
 //	values node [PEER]            runs a node, which only relays if it has a peer
 //	values go NODE RELAY          sends to the Go functions of NODE: directly, through RELAY, and within NODE
 //	values worker NODE LANGUAGE   sends to a worker of NODE
-//	values arguments NODE         sends only plain arguments, which older releases support too
+//	values arguments NODE         sends only plain arguments
 package main
 
 import (

@@ -166,7 +166,7 @@ var errRegistered = errors.New("a registered error")
 
 func registerError(*world) { mpreg.RegisterError(registeredCode, errRegistered) }
 
-// failEachWay makes successive calls return each code that the releases define, an application's codes and plain errors, and panic.
+// failEachWay makes successive calls return each code that mpreg defines, an application's codes and plain errors, and panic.
 func failEachWay(_ context.Context, t task) error {
 	failures := []error{
 		nil, errors.New("no code"), context.Canceled, context.DeadlineExceeded,

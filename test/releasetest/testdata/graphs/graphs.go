@@ -32,12 +32,7 @@ func (b builder) packAll(padding int) *mpreg.Command {
 	return ShopPack.Add(b.Request, padding).AtEach("shard=*")
 }
 
-// A graph ends in a command named "last". The first word of its name says what it needs:
-//
-//   - "mirror" needs nothing that a release lacks.
-//   - "own" needs a caller with regenerated code.
-//   - "merge" needs that and a current coordinator.
-//   - "parsed" needs only a current coordinator.
+// A graph ends in a command named "last".
 type graph struct {
 	name    string
 	want    int

@@ -1,9 +1,7 @@
 // This program provides an exact interface, and sends call graphs over it. TestExactGraphs runs the generator for it.
 //
-//	graphs provide N [PEER]      runs a node with the loc shard=N, and prints its URL
-//	graphs call URL LOC CODE     sends each graph to the provider at LOC, and prints its name and outcome
-//
-// CODE is "regenerated" if the caller can read a result as its own type.
+//	graphs provide N [PEER]   runs a node with the loc shard=N, and prints its URL
+//	graphs call URL LOC       sends each graph to the provider at LOC, and prints its name and outcome
 package main
 
 import (
@@ -34,7 +32,7 @@ func main() {
 	defer client.Close()
 	for _, g := range graphs {
 		for _, format := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
-			outcome := send(context.Background(), client.With(mpreg.UseCodec(format)), g, os.Args[3], os.Args[4] == "regenerated")
+			outcome := send(context.Background(), client.With(mpreg.UseCodec(format)), g, os.Args[3])
 			fmt.Printf("%s in %s: %s\n", g.name, format.Name(), outcome)
 		}
 	}
@@ -63,19 +61,16 @@ func provide(ctx context.Context, shard string, peers []string) error {
 	return s.Serve(ctx)
 }
 
-// send returns "works", "rejected" with the error if no function has run, or what went wrong.
-func send(ctx context.Context, client *mpreg.Client, g graph, provider string, regenerated bool) string {
+// send returns "works", or what went wrong.
+func send(ctx context.Context, client *mpreg.Client, g graph, provider string) string {
 	before := runs(ctx, client)
 	r, last := g.request(provider)
 	response, err := client.Do(ctx, r)
 	ran := runs(ctx, client) - before
-	if e, ok := errors.AsType[*mpreg.Error](err); ok && e.Executed == mpreg.ExecutedNo && ran == 0 {
-		return fmt.Sprint("rejected: ", err)
-	}
 	var output struct{ Result int }
 	switch {
 	case err != nil:
-	case regenerated && last != nil:
+	case last != nil:
 		output.Result, err = mpreg.Get[int](response, last)
 	default:
 		err = response.Results["last"].Decode(&output)

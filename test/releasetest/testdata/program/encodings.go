@@ -43,7 +43,7 @@ func printEncodings() error {
 	values := []any{
 		nil, true, "a\"<é\u2028", -1, uint64(math.MaxUint64), 1.0, 1e21, float32(0.1), []byte{1}, time.Second, time.Unix(1e9, 5).UTC(),
 		[][]float64{{1}, nil}, map[string]any{"bb": 1.0, "c": []any{nil}}, map[netip.Addr]bool{netip.IPv6Loopback(): true}, point{X: 1},
-		account{Price: "1", Opened: time.Unix(0, 0).UTC()}, // with a zero time, two releases omit other fields
+		account{Price: "1", Opened: time.Unix(0, 0).UTC()},
 		&account{
 			Audit: &Audit{By: "a", Prev: &Audit{}}, ID: 7, Rate: 2, Rates: []float32{1, 0.5}, Home: point{Y: 2}, Addr: netip.IPv6Loopback(),
 			Opened: time.Unix(1e9, 0).UTC(), Limits: map[int8]float64{-1: 1, 9: 2, 10: 3}, Sum: [3]byte{1, 20, 255}, Key: []byte{},

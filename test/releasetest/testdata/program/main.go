@@ -1,6 +1,5 @@
-// Command program is what users had written when the first version was released: a
-// node, and clients that know what each call must give. Every later version compiles
-// it, and it gives the same. So it is added to, and not changed.
+// Command program is what a user of the previous release has written: a node, and clients that know what each call must
+// give. Both versions compile it, and it gives the same. A change to what it has needs a step in docs/UPGRADING.md.
 package main
 
 import (
@@ -37,8 +36,8 @@ func main() {
 		err = whoami(ctx, args[0], args[1], args[2])
 	case "search": // URL
 		err = search(ctx, args[0])
-	case "service": // NUMBER
-		err = serveService(ctx, args[0])
+	case "service": // NUMBER ACCESS-FILE
+		err = serveService(ctx, args[0], args[1])
 	case "traffic": // URLS-OF-EACH-SERVICE...
 		err = traffic(ctx, args)
 	case "slices-node": // KIND

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/access"
 )
 
 const (
@@ -23,7 +24,8 @@ const (
 
 // trip is the outcome of a call of a service. A nested failure travels in the result, which keeps its origin.
 type trip struct {
-	Services []int // that ran, outermost first
+	Services []int  // that ran, outermost first
+	Sender   string // as the outermost of them saw it
 	Failure  *failedCall
 }
 
@@ -37,6 +39,8 @@ type failedCall struct {
 }
 
 func serviceName(service int) string { return fmt.Sprint("service-", service) }
+
+func restrictedName(service int) string { return fmt.Sprint("restricted-", service) }
 
 // dependency returns the service that another one calls.
 func dependency(service int) int { return (service + 3) % services }
@@ -55,9 +59,19 @@ func callService(ctx context.Context, c *mpreg.Client, service, depth int, failu
 	return trip{Failure: &failure}
 }
 
+// checkLimits ends the program unless the service that caller has called knew its name, and denies it another function.
+func checkLimits(ctx context.Context, c *mpreg.Client, caller int, result trip) {
+	if result.Failure == nil && result.Sender != serviceName(caller) {
+		fail(fmt.Errorf("the sender of a call from %s was %q", serviceName(caller), result.Sender))
+	}
+	if _, err := c.Call(ctx, restrictedName(dependency(caller))); !errors.Is(err, mpreg.PermissionDenied) {
+		fail(fmt.Errorf("a call that node_call forbids gave %v, want permission_denied", err))
+	}
+}
+
 // serveService runs a replica of a service, which is configured by its file .env, and prints its URL. Odd services
-// keep their client, as most programs do, and even ones take it from the context.
-func serveService(ctx context.Context, number string) error {
+// keep their client, as most programs do, and even ones take it from the context. accessFile may be empty.
+func serveService(ctx context.Context, number, accessFile string) error {
 	service, err := strconv.Atoi(number)
 	if err != nil {
 		return err
@@ -66,24 +80,38 @@ func serveService(ctx context.Context, number string) error {
 	if err != nil {
 		return err
 	}
-	s, err := mpreg.NewServer(cfg, mpreg.WithLogger(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))))
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	options := []mpreg.ServerOption{mpreg.WithLogger(log)}
+	if accessFile != "" {
+		file, err := access.Open(accessFile)
+		if err != nil {
+			return err
+		}
+		options = append(options, file.Options(log)...)
+	}
+	s, err := mpreg.NewServer(cfg, options...)
 	if err != nil {
 		return err
 	}
 	kept := s.Client()
 	handle := func(ctx context.Context, depth int) (result trip) {
 		time.Sleep(5 * time.Millisecond) // work, so that a drain finds calls that have yet to make their own
-		switch {
-		case depth == 0:
-		case service%2 == 1:
-			result = callService(ctx, kept, dependency(service), depth-1, failedCall{Caller: cfg.Name, Through: "Server.Client"})
-		default:
-			result = callService(ctx, mpreg.FromContext(ctx), dependency(service), depth-1, failedCall{Caller: cfg.Name, Through: "FromContext"})
+		c, through := kept, "Server.Client"
+		if service%2 == 0 {
+			c, through = mpreg.FromContext(ctx), "FromContext"
 		}
+		if depth > 0 {
+			result = callService(ctx, c, dependency(service), depth-1, failedCall{Caller: cfg.Name, Through: through})
+		}
+		if depth > 0 && accessFile != "" {
+			checkLimits(ctx, c, service, result)
+		}
+		result.Sender = mpreg.InfoFromContext(ctx).Sender
 		result.Services = slices.Insert(result.Services, 0, service)
 		return result
 	}
-	if err := errors.Join(s.Register(serviceName(service), handle), s.Register("seen", see)); err != nil {
+	err = errors.Join(s.Register(serviceName(service), handle), s.Register(restrictedName(service), func() {}), s.Register("seen", see))
+	if err != nil {
 		return err
 	}
 	return serveUntilEOF(ctx, s)
@@ -91,7 +119,20 @@ func serveService(ctx context.Context, number string) error {
 
 // traffic calls each service without a pause, through the replicas whose URLs are at its index. It prints a line once
 // each has responded. When the standard input ends, it prints the number of calls and the failures as JSON.
+// Its file .env may name the files for TLS.
 func traffic(ctx context.Context, urls []string) error {
+	cfg, err := mpreg.ConfigFromEnv()
+	if err != nil {
+		return err
+	}
+	options := []mpreg.ClientOption{mpreg.Timeout(patience)}
+	if cfg.TLSCA != "" {
+		withTLS, err := mpreg.TLSFromFiles(mpreg.TLSFiles{Cert: cfg.TLSCert, Key: cfg.TLSKey, CA: cfg.TLSCA})
+		if err != nil {
+			return err
+		}
+		options = append(options, withTLS)
+	}
 	stop, cancel := untilEOF(ctx)
 	defer cancel()
 	var report struct {
@@ -113,7 +154,7 @@ func traffic(ctx context.Context, urls []string) error {
 		}
 	}
 	for service := range services {
-		c := mpreg.NewClient(urls[service], mpreg.Timeout(patience))
+		c := mpreg.NewClient(urls[service], options...)
 		defer c.Close()
 		for range callersOfService {
 			started.Add(1)

@@ -1,4 +1,4 @@
-// Peer is a user's program, which release_test.go compiles against each release. Its arguments are its role:
+// Peer is a user's program, which release_test.go compiles against the previous release. Its arguments are its role:
 //
 //	service [URL] runs the service of the interoperability cases, and prints its node's URL
 //	gateway URL   joins the node at URL, and prints the address of its gateway

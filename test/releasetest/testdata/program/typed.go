@@ -25,15 +25,15 @@ type messages struct {
 	Nil      *typepb.Option
 }
 
-// payment has the rules that later versions state in schemas. As an alias, it is the same type in any package.
+// payment has rules that schemas state. As an alias, it is the same type in any package.
 type payment = struct {
 	Currency string   `json:"currency" validate:"len=3,oneof=EUR USD"`
 	Cents    int32    `json:"cents" validate:"gte=1,lte=1000"`
 	Tags     []string `json:"tags" validate:"max=2,dive,min=1"`
 }
 
-// registerRecent registers the functions that need the third release.
-func registerRecent(r *mpreg.Registry) error {
+// registerTyped registers the functions with input streams, protobuf messages and rules.
+func registerTyped(r *mpreg.Registry) error {
 	return errors.Join(
 		r.Register("total", total),
 		r.Register("size", func(body io.Reader) (int64, error) { return io.Copy(io.Discard, body) }),
