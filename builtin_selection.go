@@ -11,9 +11,9 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// Some request headers select a part of a listing. They are not arguments, because older nodes would reject those. But an
-// interceptor may cache or share results by function and arguments, and would then give one caller's part to all others. So
-// interceptors see these headers as one more argument, which is removed again behind them.
+// Some request headers select a part of a listing. They are not arguments, because the previous release would reject those.
+// But an interceptor may cache or share results by function and arguments, and would then give one caller's part to all
+// others. So interceptors see these headers as one more argument, which is removed again behind them.
 
 // selectionPrefix begins that argument. It is a string, which stays recognizable if an interceptor converts it.
 const selectionPrefix = "mpreg.headers?"
@@ -45,7 +45,7 @@ func selectionFrom(ctx context.Context) map[string]string {
 // showSelection is the outermost interceptor of a chain. It appends the selecting headers of a call to its arguments.
 //
 // That can make the call fail, as when an interceptor signs the arguments, or sends them through another client. The call is
-// then repeated for the whole listing, which every caller must accept from an older node anyway.
+// then repeated for the whole listing, so every caller must accept that too.
 func showSelection(next Invoker) Invoker {
 	return func(ctx context.Context, inv *Invocation) (Value, error) {
 		text := selectionOf(inv)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// This file finds the limits that a service escapes because its certificate gets another entry. Released versions load such
-// files, so a node only reports them.
+// This file finds the limits that a service escapes because its certificate gets another entry. Stored files must still
+// open, so a node only reports them.
 
 var (
 	hostPattern    = regexp.MustCompile(`^[\w*-]+(\.[\w*-]+)*$`)

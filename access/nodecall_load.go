@@ -9,7 +9,7 @@ import (
 )
 
 // checkNodeCallPatterns returns an error if a pattern of node_call can match no function. The keys call and at have no such
-// check, because released versions accept any text there.
+// check, because stored files may have any text there.
 func checkNodeCallPatterns(patterns []string) error {
 	for i, pattern := range patterns {
 		shortestMatch := strings.ReplaceAll(pattern, "*", "")

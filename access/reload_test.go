@@ -88,7 +88,7 @@ func TestReloadOfBlankFile(t *testing.T) {
 			if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "is empty; to revoke all access") {
 				t.Errorf("log after %q: %q", blank, lines)
 			}
-			if _, err := Open(c.name); err != nil { // as in released versions
+			if _, err := Open(c.name); err != nil {
 				t.Errorf("cannot start with %q: %v", blank, err)
 			}
 		}

@@ -67,7 +67,7 @@ func TestExtensionsAsJSON(t *testing.T) {
 		if got, err := v.In(codec.JSON{}); err != nil || string(got.Bytes()) != tt[1] {
 			t.Errorf("%s: got %s, %v, want %s", tt[0], got, err, tt[1])
 		}
-		// The library drops all these tags, as released peers do.
+		// The library drops all these tags, as an HTTP caller's may.
 		plain, err := cborext.Plain(v.Bytes())
 		var got, want any
 		if err != nil || cbor.Unmarshal(plain, &got) != nil {

@@ -122,7 +122,7 @@ func entriesOf(e *rpcerr.Error) []entry {
 	return append(carriedBy(e).entries(), repeatsIn(e.Code, e.Details)...)
 }
 
-// repeatsIn reads the detail "wraps_more" of an error. A released node that passes on the error of a nested call leaves that
+// repeatsIn reads the detail "wraps_more" of an error. A worker that passes on the error of a nested call leaves that
 // detail in the cause.
 func repeatsIn(code rpcerr.Code, details map[string]any) (entries []entry) {
 	list, ok := details[rpcerr.DetailRepeats].([]any)

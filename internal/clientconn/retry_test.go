@@ -87,7 +87,7 @@ func TestAttemptsOfGraph(t *testing.T) {
 	}{
 		{"nothing ran", unstarted("f", rpcerr.DetailDraining), unstarted("g"), rpcerr.ExecutedNo, false},
 		{"only others ran", unstarted("f", rpcerr.DetailPartial), unstarted("f"), rpcerr.ExecutedNo, true},
-		{"older node", unstarted("f"), unstarted("f"), rpcerr.ExecutedNo, true},
+		{"no detail", unstarted("f"), unstarted("f"), rpcerr.ExecutedNo, true},
 		{"another command", unstarted("f", rpcerr.DetailPartial), unstarted("g"), rpcerr.ExecutedMaybe, false},
 		{"rejected afterwards", unstarted("f", rpcerr.DetailPartial), unstarted(""), rpcerr.ExecutedMaybe, false},
 		{"lost before", unavailable(rpcerr.ExecutedMaybe, "f"), unstarted("f"), rpcerr.ExecutedMaybe, false},
@@ -103,7 +103,7 @@ func TestAttemptsOfGraph(t *testing.T) {
 	}
 }
 
-// TestFanOutMayHaveStarted has the error of an older node, which does not report that other shards have run.
+// TestFanOutMayHaveStarted has an error that does not say whether other shards have run.
 func TestFanOutMayHaveStarted(t *testing.T) {
 	r := &wire.Request{Commands: []wire.Command{{Options: &wire.CommandOptions{FanOut: []string{"shard=*"}}}}}
 	if notStarted(r, unstarted("f")) {

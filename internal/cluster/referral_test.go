@@ -12,7 +12,7 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-// Released clients move to the first referral that responds.
+// A client may move to the first referral that responds.
 func TestEachClientGetsItsOwnReferrals(t *testing.T) {
 	for _, members := range []int{3, 5 * maxReferrals, 2 * referralPoolSize} {
 		synctest.Test(t, func(t *testing.T) {

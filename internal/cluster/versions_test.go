@@ -17,8 +17,8 @@ func TestVersionsOf(t *testing.T) {
 		offers []providedOffer
 		want   []string
 	}{
-		"an older node has no fingerprint": {
-			[]providedOffer{on("a", wire.Offer{Signature: "(T)"}), on("b", wire.Offer{Signature: "(T)", Fingerprint: 7})},
+		"a worker has no fingerprint": {
+			[]providedOffer{on("a", wire.Offer{Signature: "(T)", Declared: true}), on("b", wire.Offer{Signature: "(T)", Fingerprint: 7})},
 			[]string{"[] (T) [{a a} {b b}] ask b"},
 		},
 		"other locs are no dispute": {

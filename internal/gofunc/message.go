@@ -36,7 +36,8 @@ func messageSchema(t reflect.Type, d direction) *jsonschema.Schema {
 	return protohook.Installed().Schema(reflect.New(t).Interface(), d == toDecode)
 }
 
-// withoutWireKeywords returns a copy of a message's schema as releases wrote it, so that they agree on fingerprints.
+// withoutWireKeywords returns a copy of a message's schema for its fingerprint, which must equal that of the
+// previous release.
 func withoutWireKeywords(s *jsonschema.Schema) *jsonschema.Schema {
 	if s == nil {
 		return nil

@@ -109,8 +109,8 @@ func (r *ruleSet) apply(s *jsonschema.Schema, t reflect.Type) {
 	mergeLimits(s, all.schema(value, s))
 }
 
-// mergeLimits adds the keywords of rules to s. Releases take minimum, maximum and maxItems for the Go type, and
-// would report a change of contract, so those go into allOf, which they ignore.
+// mergeLimits adds the keywords of rules to s. Package contract takes minimum, maximum and maxItems for those of the
+// Go type, and would report a change of contract. So a rule's limits go into allOf, which it ignores.
 func mergeLimits(s, rules *jsonschema.Schema) {
 	s.Enum = rules.Enum
 	s.MinLength = rules.MinLength

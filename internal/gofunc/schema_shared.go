@@ -8,7 +8,7 @@ import (
 )
 
 // structIDKeyword has the same number in the description of a struct and in its repeats. Package contract follows it.
-// $ref would break the OpenAPI documents of earlier releases, which embed the schemas of other nodes.
+// $ref would break OpenAPI documents, which embed the schemas of other nodes.
 const structIDKeyword = "x-struct-id"
 
 // sharedStructs describes each struct of a schema once, at its least depth. Elsewhere it is an object with any

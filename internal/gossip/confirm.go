@@ -8,7 +8,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
-// confirmTimeout is how long a node waits for its neighbors' confirmations. Nodes that predate them send none.
+// confirmTimeout is how long a node waits for its neighbors' confirmations.
 const confirmTimeout = silenceTimeout
 
 // A confirmation is a pending request to confirm that this node, and all that got the request from it, have a version

@@ -10,7 +10,7 @@ import (
 )
 
 // The definition of an exact function has mirrors and an output, but a graph may use the types of its method. Whatever fits the
-// definition keeps that meaning, because released programs rely on it. Only the rest is compared with the method.
+// definition keeps that meaning. Only the rest is compared with the method.
 //
 // This file relates the two. exact_literals.go converts arguments and fallbacks, exact_references.go rewrites references, and
 // exact_results.go converts results.

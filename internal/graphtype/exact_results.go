@@ -18,7 +18,7 @@ import (
 type Form struct {
 	Method    *mirror.Method // nil unless the program has generated code for a function of that name
 	FansOut   bool
-	FromExact bool // the provider has said so, which older ones and streams do not
+	FromExact bool // the provider has said so, which it does not for a stream
 }
 
 // Decode is like [codec.Value.DecodeResult], but also takes the types of the method.

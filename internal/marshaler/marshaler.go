@@ -132,8 +132,8 @@ func writesText(t reflect.Type) bool {
 
 // cborKeyMethod returns the method that writes a map key of type t in CBOR.
 //
-// Released versions read such a key with UnmarshalText, or else as a plain string, or else like a value.
-// A key must be written in the form that they read, even where that differs from its form in JSON.
+// A receiver reads such a key with UnmarshalText, or else as a plain string, or else like a value.
+// A key must be written in the form that it reads, even where that differs from its form in JSON.
 func cborKeyMethod(t reflect.Type, m Methods) Method {
 	p := reflect.PointerTo(t)
 	isInteger := reflect.Int <= t.Kind() && t.Kind() <= reflect.Uintptr
@@ -146,7 +146,7 @@ func cborKeyMethod(t reflect.Type, m Methods) Method {
 		return Text
 	case isInteger && m.DecodeCBOR == None: // only the number could be read again
 		return None
-	case isInteger && m.EncodeCBOR == Delegated && !has[json.Marshaler](p): // released versions see no method
+	case isInteger && m.EncodeCBOR == Delegated && !has[json.Marshaler](p): // the previous release sends the number
 		return None
 	}
 	return m.EncodeCBOR

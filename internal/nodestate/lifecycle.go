@@ -190,7 +190,7 @@ func (e stoppedError) Unwrap() error { return e.cause }
 // ErrAbandoned ends the calls that outlast a drain.
 var ErrAbandoned = rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedMaybe, "node stopped before the call finished")
 
-// IsAbandoned reports whether e is the ErrAbandoned of some node. Released nodes mark it only by its message.
+// IsAbandoned reports whether e is the ErrAbandoned of some node. Only its message marks it.
 func IsAbandoned(e *rpcerr.Error) bool {
 	return e.Code == ErrAbandoned.Code && e.Message == ErrAbandoned.Message
 }

@@ -17,7 +17,7 @@ func CrashesOf(err error) int {
 // WithCrashes returns a copy of e that reports n crashed workers.
 func (e *Error) WithCrashes(n int) *Error { return e.WithDetail(DetailCrashes, int64(n)) }
 
-// FatalCallError returns the error of a call that has reached MaxCrashes. Neither nodes nor clients of any release retry
+// FatalCallError returns the error of a call that has reached MaxCrashes. Neither nodes nor clients retry
 // its code, and gateways do not present it as temporary.
 func FatalCallError() *Error {
 	return New(Internal, ExecutedMaybe,

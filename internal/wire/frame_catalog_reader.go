@@ -20,12 +20,12 @@ const (
 // Option bits of offers and deltas.
 const (
 	offerIdempotent = 1
-	offerSharded    = 1 << 61 // released nodes ignore it
+	offerSharded    = 1 << 61
 	deltaResources  = 1
 
-	offerFingerprintShift = 10 // released nodes ignore these bits
-	offerNamesShift       = 42 // and these
-	offerInputShift       = 50 // and these
+	offerFingerprintShift = 10
+	offerNamesShift       = 42
+	offerInputShift       = 50
 
 	knownOfferOptions = offerIdempotent | offerSharded | math.MaxUint32<<offerFingerprintShift | math.MaxUint8<<offerNamesShift |
 		uint64(offerInputBits)<<offerInputShift

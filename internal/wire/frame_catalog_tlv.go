@@ -90,10 +90,10 @@ func setSlots(offers []Offer, slots []uint16) {
 // tagSlots is the TLV that lists [Offer.Slots] for each offer of a catalog, or each added offer of a delta.
 const tagSlots = 11
 
-// tagCertificates is the TLV of a catalog or delta that holds certificates. It is odd, so older nodes skip it.
+// tagCertificates is the TLV of a catalog or delta that holds certificates.
 const tagCertificates = 9
 
-// The TLVs of a catalog or delta that hold departures. They are odd, so older nodes skip them.
+// The TLVs of a catalog or delta that hold departures.
 const (
 	tagDepartures     = 5
 	tagDepartureEdits = 7 // only in a delta

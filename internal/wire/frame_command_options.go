@@ -113,8 +113,7 @@ func hasDefaults(splices []Splice) bool {
 	return slices.ContainsFunc(splices, func(s Splice) bool { return s.Default != nil })
 }
 
-// spliceDefaults codes the defaults of splices that have already been coded. They have a TLV of their own, which a node
-// that predates them ignores.
+// spliceDefaults codes the defaults of splices that have already been coded. They have a TLV of their own.
 func (c *coder) spliceDefaults(splices []Splice) {
 	for i := range splices {
 		if !c.require(!c.reading() || c.r.left() > 0, "has fewer entries than there are splices") {

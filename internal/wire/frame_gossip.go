@@ -116,7 +116,7 @@ func (c *coder) gossip(g *Gossip) {
 }
 
 // pullsIfAny returns the entries of a section that adds a field to each pull, or nil if no pull has the field. Such
-// fields have their own sections, because released nodes reject a longer pull.
+// fields have their own sections, because a pull has a fixed layout.
 func pullsIfAny(pulls []Pull, has func(Pull) bool) []Pull {
 	if slices.ContainsFunc(pulls, has) {
 		return pulls

@@ -82,7 +82,7 @@ type WorkerOffer struct {
 	Doc           string   `json:"doc"`
 	MaxConcurrent int      `json:"max_concurrent"` // 0 means no per-function limit
 
-	// Released nodes accept any value in the following fields, so a wrong type is not an error.
+	// The following fields are hints. One of a wrong type is ignored, so that the function is still registered.
 
 	Accept    json.RawMessage `json:"accept"`
 	Signature json.RawMessage `json:"signature"`
@@ -113,11 +113,10 @@ func DecodeWorkerNotice(data []byte) (*WorkerNotice, error) {
 			Locs      []string      `json:"locs"`
 			MaxBytes  int64         `json:"message_bytes"`
 
-			// Sent only by original mpreg servers. It is not validated, because released
-			// nodes accept any value here.
+			// Sent only by original mpreg servers. Anything but a list of URLs is ignored.
 			Advertised codec.Value `json:"advertised_urls"`
 
-			// Likewise, only true is significant in these.
+			// Only true is significant in these.
 			AnswersCanceled codec.Value `json:"answers_canceled"`
 			DrainNotice     codec.Value `json:"drain_notice"`
 			StopNotice      codec.Value `json:"stop_notice"`

@@ -82,8 +82,7 @@ type Fetch struct {
 	Token Token
 	Path  []string // object keys and array indexes; empty for the whole value
 
-	// Update, if not nil, is applied instead, and the response has no result. Token is then zero, so that a node
-	// that predates updates responds as for an expired lease, and the sender tries another relay.
+	// Update, if not nil, is applied instead, and the response has no result. Token is then zero.
 	Update *LeaseUpdate
 }
 

@@ -20,7 +20,7 @@ var (
 )
 
 // Definite returns the CBOR item at the start of data with definite lengths, followed by any remaining bytes.
-// Streaming encoders write indefinite ones, which package codec and released nodes do not read. Data without
+// Streaming encoders write indefinite ones, which package codec does not read. Data without
 // them is returned as it is, even if it is malformed. The result still has to be validated.
 //
 // A head precedes the items that it counts, so one pass finds the lengths and a second one copies.

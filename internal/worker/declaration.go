@@ -25,7 +25,7 @@ const (
 )
 
 // declare parses the raw type fields of each offer into its declaration. A field that is invalid or too large is logged
-// and ignored, so the function is registered just as it would be by an older node that does not know the field.
+// and ignored, so the function is registered as if the field were absent.
 func (p *Pool) declare(w *Worker, offers []workerOffer) {
 	budget := maxWorkerSchemas - p.schemaBytes(w, offers)
 	for i := range offers {

@@ -148,8 +148,7 @@ func decoded(t *testing.T, text string) (v any) {
 	return v
 }
 
-// TestLegacyRequestForm checks that a node accepts the form of older clients, which wrap the
-// request.
+// TestLegacyRequestForm checks that a node accepts the form of the original mpreg's clients, which wrap the request.
 func TestLegacyRequestForm(t *testing.T) {
 	s := nodetest.Serve(t, mpreg.Config{})
 	ws := testkit.Dial(t, s.URL(), websocket.Dialer{})

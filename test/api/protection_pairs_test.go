@@ -185,7 +185,7 @@ func (p protectionPairs) check(t *testing.T, pair []string, mounted, strict bool
 	if err != nil {
 		conflict := strings.Contains(err.Error(), "configured both") || strings.Contains(err.Error(), "WithMount")
 		if !strict && !conflict {
-			t.Errorf("NewServer = %v, want a node that starts as in earlier releases", err)
+			t.Errorf("NewServer = %v, want a node that starts", err)
 		}
 		return
 	}

@@ -1,8 +1,8 @@
 package clustertest_test
 
 // allowedRouteDifferences lists the programs whose outcome depends on the route, with the outcome for each
-// class of routes; ^routes stands for all other routes. Released programs may rely on these differences. Keep
-// the list in step with "Local and remote calls" in docs/reference/guarantees.md.
+// class of routes; ^routes stands for all other routes. Keep the list in step with
+// "Local and remote calls" in docs/reference/guarantees.md.
 var allowedRouteDifferences = map[string]map[routeSet]string{
 	// A connection carries an error's code and the registered errors in its chain, but not the chain itself.
 	"unregistered sentinel":    matchesOnlyInProcess("failed/yes"),

@@ -90,7 +90,7 @@ func dialSocket(t *testing.T, e endpoint, handle func(message)) *socket {
 	dialer := websocket.Dialer{TLSClientConfig: e.tls}
 	conn, _, err := dialer.DialContext(t.Context(), e.urls[0], nil)
 	testkit.Must(t, err)
-	// The bare profile keeps the original flow control, which released clients and workers use.
+	// The bare profile counts only items, as the simplest clients and workers do.
 	s := &socket{conn: conn, closed: make(chan struct{}), countsBytes: e.tls != nil}
 	go s.read(handle)
 	t.Cleanup(s.close)

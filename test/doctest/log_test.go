@@ -80,7 +80,7 @@ var (
 	shellCommand = regexp.MustCompile(`^(mpreg|go|docker|kubectl|systemctl) `)
 )
 
-// releasedLogMessages are the messages that a released manual tells operators to match. They must not change.
+// releasedLogMessages are the messages that a released manual tells operators to match. A change needs an upgrade step.
 var releasedLogMessages = []string{
 	"a leased value could not be written to a file: such values are refused",
 	"function ignores the end of its context",

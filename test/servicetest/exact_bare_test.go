@@ -160,7 +160,7 @@ func TestBareErrors(t *testing.T) {
 	})
 }
 
-// Released providers do not state the form, and nor does a function that passes on an *mpreg.Error.
+// A function that passes on an *mpreg.Error does not state the form.
 func TestBareErrorOfUnknownFormIsAsRegistered(t *testing.T) {
 	var returned error
 	forget := mapErrors(func(err error) error {

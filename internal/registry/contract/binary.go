@@ -34,8 +34,8 @@ func widens(sent, taken string) bool { return sent == taken || slices.Contains(w
 // UseBinary makes c a contract of callers that use the binary protobuf codec.
 func (c *Contract) UseBinary() { c.binary = true }
 
-// inWireFormat reports whether a value travels from sent to taken by protobuf's rules. A description from a release has no
-// wire forms, so names decide there.
+// inWireFormat reports whether a value travels from sent to taken by protobuf's rules. A baseline in the first format has
+// no wire forms, so names decide there.
 func (c *comparison) inWireFormat(sent, taken *schema) bool {
 	return c.binary && sent != nil && taken != nil && sent.wire.kind != "" && taken.wire.kind != ""
 }

@@ -75,7 +75,7 @@ type signature struct {
 	worker   bool
 	named    *schema // of a worker's function: its keyword arguments, or nil
 
-	// anyFloat is set if a plain number may be a float32, because an earlier release wrote the description.
+	// anyFloat is set if a plain number may be a float32, as in a stored baseline whose numbers have no formats.
 	anyFloat bool
 }
 

@@ -7,7 +7,7 @@
 //
 // # Vocabulary
 //
-//   - A mobile client follows moves. Other clients, such as those of older releases, can only be dismissed: made to
+//   - A mobile client follows moves. Other clients, such as hand-written ones, can only be dismissed: made to
 //     disconnect if the node keeps stalling, or is isolated and cannot run their request.
 //   - A review checks, on a timer, whether a client should move.
 //   - A search is a move for the sake of a request that cannot run here. The request waits meanwhile, and is rejected
