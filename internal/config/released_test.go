@@ -50,6 +50,7 @@ var released = []struct {
 	{"MPREG_TLS_KEY", "TLSKey", "", "node-key.pem", "node-key.pem"},
 	{"MPREG_TLS_CA", "TLSCA", "", "ca.pem", "ca.pem"},
 	{"MPREG_TLS_CLIENT_CA", "TLSClientCA", "", "clients.pem", "clients.pem"},
+	{"MPREG_TLS_SERVER_NAME", "TLSServerName", "", "nodes.internal", "nodes.internal"},
 	{"MPREG_TOKEN_FILE", "TokenFile", "", "cluster.token", "cluster.token"},
 	{"MPREG_LAME_DUCK", "LameDuck", time.Duration(0), "5s", 5 * time.Second},
 	{"MPREG_STUCK_WORKER_TIMEOUT", "StuckWorkerTimeout", time.Duration(0), "3m", 3 * time.Minute},
