@@ -34,20 +34,31 @@ func (h *Hello) CheckVersion() *rpcerr.Error {
 	if slices.Contains(h.Versions, currentVersion) {
 		return nil
 	}
-	sender, required := "the client", ClientFeatures
+	sender, required, remedy := "the client", ClientFeatures, ", or implement protocol version 2 if you wrote it"
 	if h.Node != "" {
-		sender, required = fmt.Sprintf("node %q", h.Name), requiredOfNodes
+		sender, required, remedy = fmt.Sprintf("node %q", h.Name), requiredOfNodes, ""
 	}
 	if !slices.Contains(h.Versions, versionWithFeatures) {
-		return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-			"no common protocol version: %s supports %v, and its peer only %v; upgrade that peer, one release at a time", sender, h.Versions, Versions)
+		return versionError("no common protocol version: %s supports %v, and its peer only %v; upgrade that peer, one release at a time",
+			sender, h.Versions, Versions)
 	}
 	for _, feature := range required {
 		if !slices.Contains(h.Features, feature) {
-			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-				"%s runs a release of mpreg that is too old (it lacks the feature %q): upgrade it through %s; see docs/UPGRADING.md",
-				sender, feature, previousRelease)
+			return versionError("%s runs a release of mpreg that is too old (it lacks the feature %q): upgrade it through %s%s; see docs/UPGRADING.md",
+				sender, feature, previousRelease, remedy)
 		}
 	}
 	return nil
+}
+
+const reasonVersion = "version"
+
+func versionError(format string, args ...any) *rpcerr.Error {
+	return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, format, args...).WithDetail(rpcerr.DetailReason, reasonVersion)
+}
+
+// IsVersionError reports whether err comes from [Hello.CheckVersion], at either end of a link.
+func IsVersionError(err error) bool {
+	e, ok := rpcerr.Find(err)
+	return ok && e.Details[rpcerr.DetailReason] == reasonVersion
 }

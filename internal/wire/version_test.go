@@ -16,7 +16,7 @@ func TestCheckVersion(t *testing.T) {
 		t.Helper()
 		e := h.CheckVersion()
 		lacks := func(part string) bool { return !strings.Contains(e.Message, part) }
-		if e == nil || e.Code != rpcerr.InvalidRequest || e.Executed != rpcerr.ExecutedNo || slices.ContainsFunc(parts, lacks) {
+		if e == nil || e.Code != rpcerr.InvalidRequest || e.Executed != rpcerr.ExecutedNo || !wire.IsVersionError(e) || slices.ContainsFunc(parts, lacks) {
 			t.Errorf("%+v: got %v, want invalid_request with %q", h, e, parts)
 		}
 	}
@@ -35,6 +35,9 @@ func TestCheckVersion(t *testing.T) {
 		for i, feature := range peer.features {
 			others := slices.Delete(slices.Clone(peer.features), i, i+1)
 			wantRejection(hello(others, 1), peer.sender, "too old", `"`+feature+`"`, "upgrade it through 5c0cf2b5")
+		}
+		if hint := strings.Contains(hello(nil, 1).CheckVersion().Message, "if you wrote it"); hint != (peer.node == "") {
+			t.Errorf("%s: got %t for the remedy of a hand-written client, want it only for clients", peer.sender, hint)
 		}
 		wantRejection(hello(peer.features, 3), peer.sender+" supports [3]", "only [1 2]")
 	}
