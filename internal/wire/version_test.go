@@ -9,6 +9,13 @@ import (
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
+func TestOtherRejectionIsNoVersionError(t *testing.T) {
+	e := rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "the node has dialed itself").WithDetail(rpcerr.DetailReason, "self")
+	if wire.IsVersionError(e) || wire.IsVersionError(nil) {
+		t.Error("got true for another rejection or for nil, want false")
+	}
+}
+
 func TestCheckVersion(t *testing.T) {
 	ofClient := strings.Fields("tags window packed")
 	ofNode := strings.Fields("tags window packed input chain authorized-chain resend via") // as the previous release greets a client
