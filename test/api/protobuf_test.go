@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -181,4 +182,31 @@ func TestMirrorSharesMessage(t *testing.T) {
 	if err := exact.ToMirror(&mirrored, &message); mirrored != message || err != nil {
 		t.Errorf("got %p and %v, want the message at %p", mirrored, err, message)
 	}
+}
+
+// TestCallFindsOnlyProviderWithCodec has more providers without the codec than a call has attempts.
+func TestCallFindsOnlyProviderWithCodec(t *testing.T) {
+	const entry, last = 0, 7
+	synctest.Test(t, func(t *testing.T) {
+		custom := mpreg.WithCodec(binaryCodec{})
+		c := mpregtest.NewCluster(t, last+1,
+			mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
+				if i == entry || i == last {
+					return []mpreg.ServerOption{custom}
+				}
+				return nil
+			}),
+			mpregtest.Setup(func(i int, s *mpreg.Server) error {
+				if i == entry {
+					return nil
+				}
+				return s.Register("where", func(int) int { return i })
+			}))
+		client := c.Node(entry).Client(custom)
+		for key := range 20 {
+			if got, err := mpreg.Call[int](t.Context(), client.With(mpreg.Key(key)), "where", 1); got != last || err != nil {
+				t.Errorf("key %d: got node %d and %v, want node %d", key, got, err, last)
+			}
+		}
+	})
 }
