@@ -13,7 +13,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/sethvargo/go-envconfig"
 
@@ -38,13 +37,21 @@ const variableSupervised = envPrefix + "SUPERVISED"
 // variableAccess names the access file, which only programs that use package access read.
 const variableAccess = envPrefix + "ACCESS"
 
+// securityVariables decide whom a node serves, whom it trusts and where credentials are sent. A node does not start if
+// one of them is in doubt, whereas it can do without, for example, a part of its name.
+var securityVariables = []string{
+	envPrefix + "TOKEN_FILE", envPrefix + "TOKEN", variableAccess, envPrefix + "STRICT_SECURITY", envPrefix + "INSECURE",
+	envPrefix + "TLS_CERT", envPrefix + "TLS_KEY", envPrefix + "TLS_CA", envPrefix + "TLS_CLIENT_CA", envPrefix + "TLS_SERVER_NAME",
+	envPrefix + "ALLOWED_ORIGINS", envPrefix + "CLUSTER_ID", envPrefix + "PEERS", envPrefix + "ADVERTISED_URLS",
+}
+
 // FromEnv implements mpreg.ConfigFromEnv.
 func FromEnv() (Config, error) {
 	env, err := readEnvironment()
 	if err != nil {
 		return Config{}, err
 	}
-	for _, name := range configVariables() {
+	for _, name := range slices.Concat(configVariables(), securityVariables) {
 		if err := env.checkVariable(name, dotenv.Required); err != nil {
 			return Config{}, err
 		}
@@ -66,7 +73,7 @@ func LookupEnv(name string) (value string, ok bool, err error) {
 	if err != nil {
 		return "", false, err
 	}
-	if err := env.checkVariable(name, dotenv.Ignored); err != nil {
+	if err := env.checkLines(name, dotenv.Ignored); err != nil {
 		return "", true, err
 	}
 	if value, ok = env.Lookup(name); ok {
@@ -126,11 +133,7 @@ func readEnvironment() (environment, error) {
 	if err != nil {
 		return none, fmt.Errorf("mpreg: reading %s: %w", dotEnv, err)
 	}
-	file, err := dotenv.Parse(text, lookupProcess)
-	if err != nil {
-		return none, fmt.Errorf("mpreg: reading %s: %w", dotEnv, err)
-	}
-	return environment{file}, nil
+	return environment{dotenv.Parse(text, lookupReference)}, nil
 }
 
 // Lookup implements envconfig.Lookuper.
@@ -148,6 +151,14 @@ func lookupProcess(name string) (string, bool) {
 	return value, ok && !isServiceLink(name, value)
 }
 
+// lookupReference is like lookupProcess, but lets a file refer to the address of a service, as in ${SEED_SERVICE_HOST}.
+func lookupReference(name string) (string, bool) {
+	if serviceLinkName.MatchString(name) {
+		return os.LookupEnv(name)
+	}
+	return lookupProcess(name)
+}
+
 var (
 	serviceLinkName  = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$`)
 	serviceLinkValue = regexp.MustCompile(`^(tcp|udp|sctp)://`)
@@ -162,11 +173,22 @@ func isServiceLink(name, value string) bool {
 // mpregVariable matches the name of an mpreg variable, but not a $reference to it.
 var mpregVariable = regexp.MustCompile(`(?:^|[^$\w{])(` + envPrefix + `\w+)`)
 
-// checkVariable returns an error if the variable would come from a line of .env that is invalid or
-// has a note at least as severe as kind.
+// checkVariable is checkLines for a setting of a node. For a security setting, any line that leaves it in doubt is an error.
 func (e environment) checkVariable(name string, kind dotenv.Kind) error {
+	if slices.Contains(securityVariables, name) {
+		kind = dotenv.Bare
+	}
+	return e.checkLines(name, kind)
+}
+
+// checkLines returns an error if the variable would come from a line of .env that is invalid or
+// has a note at least as severe as kind.
+func (e environment) checkLines(name string, kind dotenv.Kind) error {
 	if isSet(name) {
 		return nil
+	}
+	if e.file.Err != nil {
+		return fmt.Errorf("mpreg: reading %s: %w", dotEnv, e.file.Err)
 	}
 	for _, invalid := range e.file.Invalid {
 		if strings.HasPrefix(invalid.Source, "//") { // meant as a comment
@@ -188,11 +210,11 @@ func (e environment) checkVariable(name string, kind dotenv.Kind) error {
 
 // applies reports false for a note that another line has made irrelevant, or that is about another program's line.
 func (e environment) applies(note dotenv.Note) bool {
-	value, assigned := e.file.Values[note.Name]
-	if note.Kind == dotenv.Ignored {
+	if note.Kind == dotenv.Bare || note.Kind == dotenv.Ignored {
+		_, assigned := e.file.Values[note.Name]
 		return !assigned && strings.HasPrefix(note.Name, envPrefix)
 	}
-	return note.Kind != dotenv.Undecodable || !utf8.ValidString(value)
+	return note.Line >= e.file.Lines[note.Name]
 }
 
 func isSet(name string) bool {

@@ -34,6 +34,8 @@ func TestJavaScriptDotenvInBun(t *testing.T) {
 		{dotenv: "H=a\nMPREG_URL=ws://${H}:1\nMPREG_TOKEN='ab$CD'", want: "ws://a:1 ab$CD\n"},
 		{dotenv: "MPREG_URL=$NOPE", env: []string{"MPREG_URL=ws://b"}, want: "ws://b "},
 		{dotenv: "MPREG_URL=${MPREG_URL:-ws://a}", env: []string{"MPREG_URL=ws://b"}, want: "ws://b "},
+		{dotenv: "H=$NOPE\nMPREG_URL=ws://${H}:1", want: "cannot use MPREG_URL"},
+		{dotenv: "H=a\nMPREG_URL=ws://${H}:1", env: []string{"H=b"}, want: "ws://b:1 "},
 		{dotenv: "MPREG_TOKEN=ab$CD", args: []string{"", "assigned"}, want: " assigned\n"},
 	} {
 		if got := jsSettings(t, bun.With(c.env...), c.dotenv, c.args...); !strings.Contains(got, c.want) {

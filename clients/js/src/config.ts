@@ -17,6 +17,8 @@ export interface Target {
   token?: TokenSource;
   tls?: TLSOptions;
   clusterId?: string;
+  /** The URLs that must not get the token, because the client has TLS settings that they would not use. */
+  exposed: string[];
 }
 
 /** A client's options, completed from the environment if it was given no URL. */
@@ -63,7 +65,10 @@ export class Config {
     const { token, tokenFile, tls } = this.#options;
     const explicitToken = tokenSource(token, tokenFile);
     // The environment's credentials belong to the environment's cluster, so an explicit URL gets none of them.
-    if (this.#urls) return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment?.MPREG_CLUSTER_ID };
+    if (this.#urls) {
+      const exposed = hasSettings(tls) ? exposedURLs(this.#urls) : [];
+      return { urls: this.#urls, token: explicitToken, tls, clusterId: this.#environment?.MPREG_CLUSTER_ID, exposed };
+    }
     if (!this.#environment) throw new Error("cannot read MPREG_URL from the environment; pass a URL, or run Deno with --allow-env");
 
     const environment = { ...this.#environment };
@@ -72,8 +77,10 @@ export class Config {
     const get = (name: string) => variable(name)?.replace(/^(["'])(.+)\1$/, "$2") || undefined; // Docker keeps quotes
     const urls = splitURLs(get("MPREG_URL") ?? "ws://127.0.0.1:6747");
     const files = () => ({ ca: get("MPREG_CA") ?? get("MPREG_TLS_CA"), cert: get("MPREG_TLS_CERT"), key: get("MPREG_TLS_KEY") });
+    const plain = exposedURLs(urls);
     return {
       urls,
+      exposed: plain.length > 0 && (hasSettings(tls) || hasSettings(files())) ? plain : [],
       token: explicitToken ?? (variable("MPREG_TOKEN") || tokenSource(undefined, get("MPREG_TOKEN_FILE"))),
       tls: tls ?? (urls.some((url) => /^(wss|https):/i.test(url)) ? await readTLSFiles(files()) : undefined),
       clusterId: get("MPREG_CLUSTER_ID"),
@@ -84,22 +91,53 @@ export class Config {
   async #dotenv(environment: Variables): Promise<Dotenv | undefined> {
     // A supervised worker gets all its settings from its node. The .env file has the node's own.
     if (!nodeProcess || environment.MPREG_SUPERVISED) return undefined;
+    let bytes: Uint8Array;
     try {
-      const bytes = (await load("node:fs")).readFileSync(".env");
-      const file = parseDotenv(bytes, environment);
-      for (const name of await loadedByBun(bytes, environment)) {
-        if (file.values.has(name) || file.errors.has(name)) environment[name] = undefined;
-      }
-      return file;
+      bytes = (await load("node:fs")).readFileSync(".env");
     } catch (error) {
       const { code } = error as { code?: string };
       if (code === "ENOENT" || code === "EISDIR") return undefined;
       // The file may name another node than the default.
-      if (environment.MPREG_URL === undefined) throw new Error(`cannot read .env: ${messageOf(error)}`, { cause: error });
+      if (environment.MPREG_URL === undefined) throw unreadable(".env", error);
       this.log(`ignoring .env: ${messageOf(error)}`);
       return undefined;
     }
+    try {
+      for (const name of await loadedByBun(bytes, environment)) environment[name] = undefined;
+      return parseDotenv(bytes, environment);
+    } catch (error) {
+      throw unreadable(".env", error);
+    }
   }
+}
+
+function unreadable(file: string, cause: unknown): Error {
+  return new Error(`cannot read ${file}: ${messageOf(cause)}`, { cause });
+}
+
+async function readTextFile(file: string): Promise<string> {
+  const bytes = (await load("node:fs")).readFileSync(file);
+  try {
+    return decodeTextFile(bytes);
+  } catch (error) {
+    throw unreadable(file, error);
+  }
+}
+
+function hasSettings(tls: TLSOptions | undefined): boolean {
+  return Object.values(tls ?? {}).some(Boolean);
+}
+
+/** Returns the URLs that lead to another machine without TLS. */
+function exposedURLs(urls: string[]): string[] {
+  return urls.filter((text) => {
+    try {
+      const { protocol, hostname } = new URL(text); // which writes each address in one way
+      return /^(ws|http):$/.test(protocol) && !/^(localhost|127(\.\d+){3}|\[::(1|ffff:7f\w\w:\w+)\])$/.test(hostname);
+    } catch {
+      return false; // dialing reports it
+    }
+  });
 }
 
 function fileVariable(file: Dotenv | undefined, name: string): string | undefined {
@@ -117,7 +155,7 @@ function tokenSource(token: ClusterOptions["token"], file: string | undefined): 
   if (token) return token;
   if (!file) return undefined;
   return async () => {
-    const lines = decodeTextFile((await load("node:fs")).readFileSync(file)).split("\n").map((line) => line.trim());
+    const lines = (await readTextFile(file)).split("\n").map((line) => line.trim());
     const first = lines.find((line) => line !== "" && !line.startsWith("#"));
     if (!first) throw new Error(`${file} contains no token`);
     return first;
@@ -127,6 +165,10 @@ function tokenSource(token: ClusterOptions["token"], file: string | undefined): 
 async function readTLSFiles(files: Variables): Promise<TLSOptions | undefined> {
   const named = Object.entries(files).filter((entry): entry is [string, string] => entry[1] !== undefined);
   if (named.length === 0) return undefined;
-  const { readFileSync } = await load("node:fs");
-  return Object.fromEntries(named.map(([option, file]) => [option, readFileSync(file)]));
+  const options: Variables = {};
+  for (const [option, file] of named) {
+    options[option] = await readTextFile(file);
+    if (!options[option]) throw new Error(`${file} is empty`); // which the runtime would take for an unset option
+  }
+  return options;
 }

@@ -1,7 +1,7 @@
 // Reads .env files as a node does. docs/reference/configuration.md describes the syntax, and
 // internal/config/dotenv/testdata has the test vectors.
 import { bareEscapes, Expander, maxDotenvValue, plainEscapes, quotedEscapes } from "./expansion.js";
-import type { Variables } from "./expansion.js";
+import type { Incomplete, Variables } from "./expansion.js";
 
 /** The variables of a file. errors says why a variable must not be used, and never quotes a value. */
 export interface Dotenv {
@@ -9,18 +9,29 @@ export interface Dotenv {
   errors: Map<string, string>;
 }
 
-/** Parses a file. References to variables that it does not set are resolved in environment. */
+/**
+ * Parses a file. In references, the variables of environment override those of the file. It throws for a line in
+ * another encoding, which may be a setting that is needed.
+ */
 export function parseDotenv(bytes: Uint8Array, environment: Variables): Dotenv {
-  return new DotenvParser(decodeTextFile(bytes), environment).parse();
+  const text = decodeTextFile(bytes);
+  if (bytes.includes(0) && new TextDecoder().decode(bytes).includes("MPREG_")) {
+    throw new Error("it is in UTF-16, but has a setting in UTF-8; write the whole file in UTF-8");
+  }
+  return new DotenvParser(text, environment).parse();
 }
 
-/** Decodes UTF-8, or UTF-16 as written by PowerShell, with or without a byte order mark. */
+/** Decodes text by its byte order mark, or else as UTF-8. It throws if the text has a NUL byte. */
 export function decodeTextFile(bytes: Uint8Array): string {
-  const [first, second = first] = bytes;
-  const bigEndian = (first === 0xfe && second === 0xff) || (first === 0 && second !== 0);
-  const littleEndian = (first === 0xff && second === 0xfe) || (first !== 0 && second === 0);
-  const ordered = bigEndian ? bytes.map((_, i) => bytes[i ^ 1] ?? 0) : bytes; // not every runtime decodes utf-16be
-  return new TextDecoder(bigEndian || littleEndian ? "utf-16le" : "utf-8").decode(ordered).replace(/\r\n?/g, "\n");
+  const encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : bytes[0] === 0xfe && bytes[1] === 0xff ? "utf-16be" : "utf-8";
+  const text = new TextDecoder(encoding).decode(bytes).replace(/\r\n?/g, "\n");
+  const nul = text.indexOf("\0");
+  if (nul >= 0) throw new Error(`line ${lineNumber(text, nul)} has a NUL byte, as text in UTF-16 does; write the whole file in UTF-8`);
+  return text;
+}
+
+function lineNumber(text: string, position: number): number {
+  return text.slice(0, position).split("\n").length;
 }
 
 const dotenvSyntax = {
@@ -49,6 +60,7 @@ class InvalidLine extends Error {}
 class DotenvParser {
   readonly #text: string;
   readonly #file: Dotenv = { values: new Map(), errors: new Map() };
+  readonly #incomplete: Incomplete = new Map();
   readonly #expander: Expander;
   readonly #ignored: string[] = []; // variables on lines that set nothing
   #position = 0;
@@ -57,7 +69,7 @@ class DotenvParser {
 
   constructor(text: string, environment: Variables) {
     this.#text = text;
-    this.#expander = new Expander(this.#file.values, environment);
+    this.#expander = new Expander(this.#file.values, this.#incomplete, environment);
   }
 
   parse(): Dotenv {
@@ -70,6 +82,9 @@ class DotenvParser {
       }
     }
     const { values, errors } = this.#file;
+    for (const [name, { line, problem }] of this.#incomplete) {
+      if (!errors.has(name)) errors.set(name, `line ${line} ${problem}`);
+    }
     for (const [name, value] of values) {
       if (value.includes("\ufffd") && !errors.has(name)) errors.set(name, "its value is not valid UTF-8; save the file as UTF-8");
     }
@@ -93,18 +108,14 @@ class DotenvParser {
     return this.#text.slice(position, end < 0 ? undefined : end);
   }
 
-  #fail(name: string, problem: string): void {
-    if (this.#file.errors.has(name)) return;
-    const line = this.#text.slice(0, this.#start).split("\n").length;
-    this.#file.errors.set(name, `line ${line} ${problem}`);
-  }
-
   /** Resumes after the statement's first line, so that a stray quote does not hide the following lines. */
   #skipInvalid(problem: string): void {
     const source = this.#lineAt(this.#start);
     this.#position = this.#start + source.length;
     if (source.startsWith("//")) return; // meant as a comment
-    for (const [, name = ""] of source.matchAll(dotenvSyntax.mention)) this.#fail(name, problem);
+    for (const [, name = ""] of source.matchAll(dotenvSyntax.mention)) {
+      if (!this.#file.errors.has(name)) this.#file.errors.set(name, `line ${lineNumber(this.#text, this.#start)} ${problem}`);
+    }
   }
 
   #statement(): void {
@@ -119,31 +130,32 @@ class DotenvParser {
       throw new InvalidLine(this.#spansAssignments() ? openQuote : noAssignment);
     }
     this.#start = this.#position;
+    const words = head.trim().split(/\s+/);
+    // As in "setenv NAME=value" or "NAME value".
+    if (words.length > 1 && (bare || named)) this.#ignored.push(...words.filter((word) => word.startsWith("MPREG_")));
     if (bare) { // in Docker, a name without a value defers to the environment
-      this.#name = head.trim().split(" ")[0] ?? "";
       this.#position += line.length;
       return;
     }
     if (!named) throw new InvalidLine(noAssignment);
     this.#position += line.length - value.length;
-    this.#assign(head.trim().split(/\s+/));
+    this.#assign(words);
   }
 
   #assign(words: string[]): void {
     this.#name = words.at(-1) ?? "";
     let value: string;
+    let problem: string | undefined;
     try {
       value = this.#value();
     } finally {
-      const problem = this.#expander.takeProblem();
-      if (problem) this.#fail(this.#name, problem);
+      problem = this.#expander.takeProblem();
     }
-    if (words.length > 1) { // as in "setenv NAME=value" or "NAME ws://host"
-      this.#ignored.push(...words.filter((word) => word.startsWith("MPREG_")));
-      return;
-    }
+    if (words.length > 1) return;
     if (value.length > maxDotenvValue) throw new InvalidLine(`expands to more than ${maxDotenvValue} bytes`);
     this.#file.values.set(this.#name, value);
+    if (problem) this.#incomplete.set(this.#name, { line: lineNumber(this.#text, this.#start), problem });
+    else this.#incomplete.delete(this.#name);
   }
 
   #value(): string {

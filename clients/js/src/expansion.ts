@@ -2,6 +2,11 @@
 
 export type Variables = Record<string, string | undefined>;
 
+/** The variables of a file whose value lacks that of an unset variable. */
+export type Incomplete = Map<string, { line: number; problem: string }>;
+
+const unsetProblem = "refers to an unset variable; set it, give it a default as in ${NAME:-}, or put a literal $ in single quotes";
+
 // These keep a small file from using unbounded time or memory.
 export const maxDotenvValue = 1 << 20;
 const maxReferenceDepth = 16;
@@ -14,11 +19,13 @@ export const bareEscapes: Variables = { "\n": "" };
 
 export class Expander {
   readonly #values: Map<string, string>;
+  readonly #incomplete: Incomplete;
   readonly #environment: Map<string, string | undefined>;
   #problem?: string;
 
-  constructor(values: Map<string, string>, environment: Variables) {
+  constructor(values: Map<string, string>, incomplete: Incomplete, environment: Variables) {
     this.#values = values;
+    this.#incomplete = incomplete;
     this.#environment = new Map(Object.entries(environment));
   }
 
@@ -57,18 +64,26 @@ export class Expander {
     const isSet = colon ? Boolean(value) : value !== undefined;
     if (operator === (isSet ? "+" : "-")) return [this.expand(argument, escapes, depth + 1), whole.length];
     if (operator === "?" && !isSet) this.#problem ??= `requires variable ${name}, which is not set`;
+    else if (operator !== "+") this.#inherit(name);
     return [value ?? "", whole.length];
   }
 
   #find(name: string): string | undefined {
-    return this.#values.get(name) ?? this.#environment.get(name);
+    return this.#environment.get(name) ?? this.#values.get(name);
+  }
+
+  /** Records that the current value includes that of name, if that one lacks the value of an unset variable. */
+  #inherit(name: string): void {
+    const origin = this.#incomplete.get(name);
+    if (origin && this.#environment.get(name) === undefined) this.#problem ??= `depends on line ${origin.line}, which ${unsetProblem}`;
   }
 
   #get(name: string, reference: string): string {
+    this.#inherit(name);
     const value = this.#find(name);
     if (value !== undefined) return value;
     if (/[a-z]/.test(name)) return reference; // it is more likely part of a password
-    this.#problem ??= "refers to an unset variable; for a literal $, put the value in single quotes";
+    this.#problem ??= unsetProblem;
     return "";
   }
 }

@@ -101,3 +101,35 @@ test("a line of .env that cannot be resolved fails a call only if its variable i
   assert.match((await failure(client(t).call("f"))).message, /MPREG_TOKEN in .env: line 1 has an unterminated quote$/);
   assert.equal(await presented(node, client(t, undefined, { token: "option" })), "option");
 });
+
+test("the environment overrides .env in references, and a NUL byte makes the file unusable", async (t) => {
+  const node = await fakeNode(t);
+  environment(t, { ".env": `MPREG_URL=${node.url}\nSTAGE=dev\nMPREG_TOKEN=shop-$STAGE\n` }, { STAGE: "prod", MPREG_URL: node.url });
+  assert.equal(await presented(node, client(t)), "shop-prod");
+  writeFileSync(".env", Buffer.from("A=1\n", "utf16le"), { flag: "a" });
+  assert.match((await failure(client(t).call("f"))).message, /cannot read .env: line 4 has a NUL byte/);
+});
+
+test("TLS files are read in each encoding", async (t) => {
+  const files = { ca: Buffer.from("\ufeffa\r\n", "utf16le"), cert: Buffer.from("\ufeffb\r\n", "utf16le").swap16(), key: "\ufeffc\r\n" };
+  environment(t, files, { MPREG_URL: "wss://127.0.0.1:1", MPREG_TLS_CA: "ca", MPREG_TLS_CERT: "cert", MPREG_TLS_KEY: "key" });
+  assert.deepEqual((await client(t).connection.config.target()).tls, { ca: "a\n", cert: "b\n", key: "c\n" });
+});
+
+test("a client with TLS settings sends no token to another machine without TLS", async (t) => {
+  const node = await fakeNode(t);
+  const remote = node.url.replace("127.0.0.1", "0.0.0.0"); // not loopback, but it leads to this machine
+  const tls = { ca: "-----BEGIN CERTIFICATE-----" };
+  environment(t, {}, { MPREG_URL: remote, MPREG_TOKEN: "secret", MPREG_TLS_CA: "unused.pem" });
+  for (const cluster of [client(t), client(t, remote, { token: "secret", tls }), client(t, remote.replace("ws:", "HTTP:"), { token: "secret", tls })]) {
+    const error = await failure(cluster.with({ wait: true }).call("f"));
+    assert.match(error.message, /would send its token unencrypted; use wss:/);
+    assert.equal(error.executed, "no");
+  }
+  process.env.MPREG_URL = `${remote},${node.url}`;
+  assert.equal(await presented(node, client(t)), "secret");
+
+  const urls = ["ws://LOCALHOST", "ws://127.1.2.3:1", "ws://[::1]", "wss://a.test", "ws://127.0.0.1.test", "ws://localhost.test"];
+  assert.deepEqual((await client(t, urls, { tls }).connection.config.target()).exposed, urls.slice(4));
+  assert.deepEqual((await client(t, urls, { tls: {} }).connection.config.target()).exposed, []);
+});

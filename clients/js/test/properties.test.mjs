@@ -170,9 +170,14 @@ property("quoted values survive a .env file", (random) => {
 
 test("the .env reader agrees with the vectors that it shares with the other languages", () => {
   const vectors = JSON.parse(readFileSync(new URL("../../../internal/config/dotenv/testdata/vectors.json", import.meta.url)));
-  for (const { text, hex, values, errors = [] } of vectors) {
-    const file = parseDotenv(hex ? Buffer.from(hex, "hex") : Buffer.from(text), { SET: "of the environment" });
-    assert.deepEqual([Object.fromEntries(file.values), [...file.errors.keys()]], [values, errors], text ?? hex);
+  for (const { text, hex, values, errors = [], unreadable } of vectors) {
+    const parse = () => parseDotenv(hex ? Buffer.from(hex, "hex") : Buffer.from(text), { SET: "of the environment" });
+    if (unreadable) {
+      assert.throws(parse, new RegExp(unreadable), hex);
+      continue;
+    }
+    const file = parse();
+    assert.deepEqual([Object.fromEntries(file.values), [...file.errors.keys()].sort()], [values, errors], text ?? hex);
   }
 });
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import ipaddress
 import re
 import ssl
 
@@ -73,11 +74,14 @@ class Dialer:
         settings = self.settings
         url = settings.urls[index]
         try:
-            secure = parse_uri(url).secure
+            uri = parse_uri(url)
         except (InvalidURI, ValueError):  # their text would include any password
             raise not_executed(INVALID_ARGUMENT, "invalid URL; expected ws://host:port or wss://host:port") from None
-        if settings.ssl and not secure:
+        if settings.ssl and not uri.secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
+        if credential and settings.tls_files != TLSFiles() and not uri.secure and not _is_local(uri.host):
+            message = "the client has TLS settings, but this URL would send its token unencrypted; use wss://"
+            raise not_executed(INVALID_ARGUMENT, message)
         subprotocols = [CBOR_SUBPROTOCOL, "mpreg"] if cbor_available() else ["mpreg"]
         if handler is None or condition:  # a worker moves only when its node stops
             subprotocols.append(f"mpreg.move.{len(settings.urls)}.{self.home}.{condition}")
@@ -188,6 +192,14 @@ class _Round:
         error = Error(chosen.code, "; ".join(error.message for error in failures), chosen.details)
         error.__cause__ = chosen.__cause__
         return error
+
+
+def _is_local(host: str) -> bool:
+    """Reports whether host is surely this machine. A resolver may send a name below localhost elsewhere."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def _discard(connection: Connection) -> None:

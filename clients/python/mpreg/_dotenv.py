@@ -18,6 +18,7 @@ _MAX_REFERENCE = 4096
 
 _NO_ASSIGNMENT = "is not a NAME=value assignment"
 _OPEN_QUOTE = "has an unterminated quote"
+_UNSET = "refers to an unset variable; set it, give it a default as in ${NAME:-}, or put a literal $ in single quotes"
 
 _BLANK = re.compile(r"(?:[\s\ufeff]|[#;].*)*")  # systemd also allows ; for comments
 _SPACE = re.compile(r"[^\S\n]*")
@@ -53,24 +54,31 @@ class File:
     errors: dict[str, str] = dataclasses.field(default_factory=dict)
 
 
-def read_text(path: Path) -> str:
-    """Returns the text of a file; see decode."""
-    return decode(path.read_bytes())
+def read(path: Path, environment: Mapping[str, str]) -> File:
+    """Parses a file. Raises UnicodeError for a line in another encoding, which may be a setting that is needed."""
+    data = path.read_bytes()
+    text = decode(data)
+    if b"\0" in data and b"MPREG_" in data:
+        raise UnicodeError("it is in UTF-16, but has a setting in UTF-8; write the whole file in UTF-8")
+    return parse(text, environment)
+
+
+def is_utf16(data: bytes) -> bool:
+    """Reports whether data begins with a byte order mark of UTF-16, which PowerShell writes."""
+    return data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
 
 
 def decode(data: bytes) -> str:
-    """Decodes UTF-8, or UTF-16 as written by PowerShell, with or without a byte order mark."""
-    data = data.removeprefix(codecs.BOM_UTF8)
-    encoding = "utf-8"
-    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        encoding = "utf-16"
-    elif len(data) > 1 and (data[0] == 0) != (data[1] == 0):
-        encoding = "utf-16-be" if data[0] == 0 else "utf-16-le"
-    return re.sub(r"\r\n?", "\n", data.decode(encoding, "replace"))
+    """Decodes text by its byte order mark, or else as UTF-8. Raises UnicodeError if it has a NUL byte."""
+    text = re.sub(r"\r\n?", "\n", data.decode("utf-16" if is_utf16(data) else "utf-8-sig", "replace"))
+    if "\0" in text:
+        line = 1 + text.count("\n", 0, text.index("\0"))
+        raise UnicodeError(f"line {line} has a NUL byte, as text in UTF-16 does; write the whole file in UTF-8")
+    return text
 
 
 def parse(text: str, environment: Mapping[str, str]) -> File:
-    """Parses text. References to variables that it does not set are resolved in environment."""
+    """Parses text. In references, the variables of environment override those of the text."""
     return _Parser(text, environment).parse()
 
 
@@ -85,7 +93,8 @@ class _Parser:
         self._text = text
         self._position = 0
         self._file = File()
-        self._expander = _Expander(self._file.values, environment)
+        self._incomplete: dict[str, tuple[int, str]] = {}  # the line and problem of values that lack an unset variable
+        self._expander = _Expander(self._file.values, self._incomplete, environment)
         self._ignored: list[str] = []  # variables on lines that set nothing
         self._name = ""  # of the current statement
         self._start = 0  # of the current statement
@@ -96,6 +105,8 @@ class _Parser:
                 self._statement()
             except _InvalidLineError as problem:
                 self._skip_invalid(str(problem))
+        for name, (line, reason) in self._incomplete.items():
+            self._file.errors.setdefault(name, f"line {line} {reason}")
         for name, value in self._file.values.items():
             if "\ufffd" in value:
                 self._file.errors.setdefault(name, "its value is not valid UTF-8; save the file as UTF-8")
@@ -113,10 +124,8 @@ class _Parser:
         match = _LINE.match(self._text, position)
         return match[0] if match else ""
 
-    def _fail(self, name: str, problem: str) -> None:
-        if name not in self._file.errors:
-            line = 1 + self._text.count("\n", 0, self._start)
-            self._file.errors[name] = f"line {line} {problem}"
+    def _line_number(self) -> int:
+        return 1 + self._text.count("\n", 0, self._start)
 
     def _skip_invalid(self, problem: str) -> None:
         """Resumes after the statement's first line, so that a stray quote does not hide the following lines."""
@@ -124,7 +133,7 @@ class _Parser:
         self._position = self._start + len(source)
         if not source.startswith("//"):  # meant as a comment
             for name in _MENTION.findall(source):
-                self._fail(name, problem)
+                self._file.errors.setdefault(name, f"line {self._line_number()} {problem}")
 
     def _statement(self) -> None:
         before = self._text[self._text.rfind("\n", 0, self._position) + 1 : self._position]
@@ -139,7 +148,8 @@ class _Parser:
             raise _InvalidLineError(_OPEN_QUOTE if self._spans_assignments() else _NO_ASSIGNMENT)
         self._start = self._position
         if bare:  # in Docker, a name without a value defers to the environment
-            self._name = head.strip().partition(" ")[0]
+            if len(head.split()) > 1:  # as in "NAME value"
+                self._ignored += _MENTION.findall(head)
             self._position += len(line)
         elif named:
             self._position += len(line) - len(value[0])
@@ -152,14 +162,17 @@ class _Parser:
         try:
             value = self._value()
         finally:
-            if problem := self._expander.take_problem():
-                self._fail(self._name, problem)
+            problem = self._expander.take_problem()
         if len(words) > 1:  # as in "setenv NAME=value" or "NAME ws://host"
             self._ignored += _MENTION.findall(" ".join(words))
             return
         if len(value) > _MAX_VALUE:
             raise _InvalidLineError(f"expands to more than {_MAX_VALUE} bytes")
         self._file.values[self._name] = value
+        if problem:
+            self._incomplete[self._name] = self._line_number(), problem
+        else:
+            self._incomplete.pop(self._name, None)
 
     def _value(self) -> str:
         start = self._position
@@ -209,8 +222,11 @@ class _Parser:
 class _Expander:
     """Replaces escapes and references."""
 
-    def __init__(self, values: Mapping[str, str], environment: Mapping[str, str]) -> None:
+    def __init__(
+        self, values: Mapping[str, str], incomplete: Mapping[str, tuple[int, str]], environment: Mapping[str, str]
+    ) -> None:
         self._values = values
+        self._incomplete = incomplete
         self._environment = environment
         self._problem = ""
 
@@ -251,17 +267,25 @@ class _Expander:
             return self.expand(argument, escapes, depth + 1), end
         if operator == "?" and not is_set:
             self._problem = self._problem or f"requires variable {name}, which is not set"
+        elif operator != "+":
+            self._inherit(name)
         return value or "", end
 
     def _find(self, name: str) -> str | None:
-        return self._values.get(name, self._environment.get(name))
+        return self._environment.get(name, self._values.get(name))
+
+    def _inherit(self, name: str) -> None:
+        """Records that the current value includes that of name, if that one lacks the value of an unset variable."""
+        if name in self._incomplete and name not in self._environment:
+            self._problem = self._problem or f"depends on line {self._incomplete[name][0]}, which {_UNSET}"
 
     def _get(self, name: str, reference: str) -> str:
         if (value := self._find(name)) is not None:
+            self._inherit(name)
             return value
         if name != name.upper():  # it is more likely part of a password
             return reference
-        self._problem = self._problem or "refers to an unset variable; for a literal $, put the value in single quotes"
+        self._problem = self._problem or _UNSET
         return ""
 
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import functools
 import os
-from collections.abc import Awaitable, Callable, Iterable
+import tempfile
+from collections.abc import Awaitable, Callable, Iterable, Iterator
 from pathlib import Path
 from ssl import SSLContext, create_default_context
 
@@ -31,15 +33,29 @@ class TLSFiles:
         """Reads the files. Doing so for each connection picks up rotated certificates."""
         variables = "MPREG_TLS_CA"
         try:
-            context = create_default_context(cafile=self.ca)
+            with _for_openssl(self.ca) as ca:
+                context = create_default_context(cafile=ca)
             variables = "MPREG_TLS_CERT and MPREG_TLS_KEY"
-            if self.cert:
-                context.load_cert_chain(self.cert, self.key, password="")  # never prompt
-            elif self.key:
-                raise FileNotFoundError("the key has no certificate")
-        except OSError as failure:
+            with _for_openssl(self.cert) as cert, _for_openssl(self.key) as key:
+                if cert:
+                    context.load_cert_chain(cert, key, password="")  # never prompt
+                elif key:
+                    raise FileNotFoundError("the key has no certificate")
+        except (OSError, UnicodeError) as failure:
             raise not_executed(INVALID_ARGUMENT, f"cannot load {variables}: {failure}") from failure
         return context
+
+
+@contextlib.contextmanager
+def _for_openssl(path: Path | None) -> Iterator[Path | None]:
+    """Yields path or, for a file in UTF-16, a private copy in UTF-8. The ssl module takes keys only from files."""
+    if path is None or not _dotenv.is_utf16(data := path.read_bytes()):
+        yield path
+        return
+    with tempfile.TemporaryDirectory() as directory:
+        copy = Path(directory, path.name)
+        copy.write_text(_dotenv.decode(data), "utf-8")
+        yield copy
 
 
 @dataclasses.dataclass(frozen=True)
@@ -103,7 +119,9 @@ class _Environment:
             return
         try:
             if (path := Path(".env")).is_file():
-                self._file = _dotenv.parse(_dotenv.read_text(path), os.environ)
+                self._file = _dotenv.read(path, os.environ)
+        except UnicodeError as failure:
+            raise not_executed(INVALID_ARGUMENT, f"cannot read .env: {failure}") from failure
         except OSError as failure:
             if "MPREG_URL" not in os.environ:  # the file may name another node than the default
                 raise not_executed(INVALID_ARGUMENT, f"cannot read .env: {failure}") from failure
@@ -122,8 +140,8 @@ def _path(name: str) -> Path | None:
 def _read_token(path: Path) -> str:
     """Returns the first token in a file, skipping blank lines and comments."""
     try:
-        lines = _dotenv.read_text(path).splitlines()
-    except OSError as failure:
+        lines = _dotenv.decode(path.read_bytes()).splitlines()
+    except (OSError, UnicodeError) as failure:
         raise not_executed(INVALID_ARGUMENT, f"cannot read MPREG_TOKEN_FILE: {failure}") from failure
     for line in map(str.strip, lines):
         if line and not line.startswith("#"):

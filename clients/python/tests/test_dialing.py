@@ -15,7 +15,7 @@ from unittest import mock
 from websockets.uri import parse_uri
 
 import mpreg
-from mpreg import _addresses, _connection, _dialer, _token, _transport
+from mpreg import _addresses, _connection, _dialer, _settings, _token, _transport
 from tests.fakenode import PATIENCE, AsyncCase, echo, ignore
 
 
@@ -283,3 +283,32 @@ class EnvironmentTest(AsyncCase):
             self.assertIn(name, (await self.fails(self.cluster().call("f"), mpreg.INVALID_ARGUMENT, "no")).message)
         self.write(".env", 'MPREG_TOKEN="unterminated\n')
         self.assertRaisesRegex(mpreg.Error, "MPREG_TOKEN in .env", mpreg.Cluster)
+        (self.directory / ".env").write_bytes(b"A=1\n" + "MPREG_TOKEN=t\n".encode("utf-16-le"))
+        os.environ["MPREG_URL"] = url
+        self.assertRaisesRegex(mpreg.Error, "cannot read .env: line 2 has a NUL byte", mpreg.Cluster)
+
+    def test_tls_files_in_utf16(self):
+        for name in "ca", "cert", "key":
+            self.write(name, f"{name}\n", "utf-16")
+        seen = []
+
+        def load(*paths, cafile=None, password=None):
+            seen.extend((path, path.read_text()) for path in paths or [cafile])
+            return mock.Mock(load_cert_chain=load)
+
+        with mock.patch.object(_settings, "create_default_context", load):
+            _settings.TLSFiles(*(self.directory / name for name in ("ca", "cert", "key"))).load()
+        self.assertEqual([text for _, text in seen], ["ca\n", "cert\n", "key\n"])
+        self.assertFalse(any(path.exists() for path, _ in seen))
+
+    async def test_tls_settings_keep_the_token_off_plain_urls(self):
+        node = self.node()
+        remote = node.url.replace("127.0.0.1", "0.0.0.0")  # not loopback, but it leads to this machine
+        for name in "MPREG_CA", "MPREG_TLS_CA", "MPREG_TLS_CERT":
+            self.write(".env", f"MPREG_URL={remote}\nMPREG_TOKEN=secret\n{name}=unused.pem\n")
+            error = await self.fails(self.cluster().call("f"), mpreg.INVALID_ARGUMENT, "no")
+            self.assertIn("use wss://", error.message)
+        self.assertEqual(node.log, [])
+        os.environ["MPREG_URL"] = f"{remote},{node.url}"
+        await self.cluster().call("f")
+        self.assertEqual(len(node.received("auth")), 1)

@@ -3,6 +3,7 @@
 import json
 import unittest
 from pathlib import Path
+from unittest import mock
 
 from mpreg import _dotenv
 
@@ -14,7 +15,11 @@ class DotenvTest(unittest.TestCase):
         for vector in json.loads(VECTORS.read_bytes()):
             data = bytes.fromhex(vector["hex"]) if "hex" in vector else vector["text"].encode()
             with self.subTest(data):
-                file = _dotenv.parse(_dotenv.decode(data), {"SET": "of the environment"})
+                path = mock.Mock(**{"read_bytes.return_value": data})
+                if "unreadable" in vector:
+                    self.assertRaisesRegex(UnicodeError, vector["unreadable"], _dotenv.read, path, {})
+                    continue
+                file = _dotenv.read(path, {"SET": "of the environment"})
                 self.assertEqual(file.values, vector["values"])
                 self.assertCountEqual(file.errors, vector.get("errors", []))
 

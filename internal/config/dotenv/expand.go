@@ -1,6 +1,7 @@
 package dotenv
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -108,8 +109,10 @@ func (p *parser) reference(text string, e escapes, depth int) (value string, siz
 	case '?':
 		if !set {
 			p.note(Required, strings.TrimSuffix("requires variable "+name+", which is not set: "+argument, ": "))
+			return value, len(whole)
 		}
 	}
+	p.inherit(name)
 	return value, len(whole)
 }
 
@@ -132,12 +135,23 @@ func closingBrace(text string) int {
 	return -1
 }
 
-// find looks up a variable. As in a shell, earlier assignments override the environment.
+// find looks up a variable. The environment overrides the file, so a reference has the value that a program gets for that name.
 func (p *parser) find(name string) (string, bool) {
-	if value, ok := p.file.Values[name]; ok {
+	if value, ok := p.lookup(name); ok {
 		return value, true
 	}
-	return p.lookup(name)
+	value, ok := p.file.Values[name]
+	return value, ok
+}
+
+// unsetProblem does not name the variable, which may be part of a password.
+const unsetProblem = "refers to an unset variable; set it, give it a default as in ${NAME:-}, or put a literal $ in single quotes"
+
+// inherit notes that the current value includes that of name, if that one lacks the value of an unset variable.
+func (p *parser) inherit(name string) {
+	if _, overridden := p.lookup(name); p.incomplete[name] && !overridden {
+		p.note(Unset, fmt.Sprintf("depends on line %d, which %s", p.file.Lines[name], unsetProblem))
+	}
 }
 
 // get expands a reference without a default. An unset variable expands to "", unless its name has
@@ -145,9 +159,10 @@ func (p *parser) find(name string) (string, bool) {
 func (p *parser) get(name, reference string) string {
 	value, ok := p.find(name)
 	if ok {
+		p.inherit(name)
 		return value
 	}
-	p.note(Unset, "refers to an unset variable; for a literal $, put the value in single quotes")
+	p.note(Unset, unsetProblem)
 	if upperCaseName.MatchString(name) {
 		return ""
 	}
