@@ -13,12 +13,14 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/term"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/textfile" //nolint:depguard // reads files as a node does
 )
 
 // inputFlags select the file for a call's input stream.
@@ -120,15 +122,24 @@ const maxLineBytes = 64 << 20
 
 // eachItem yields the JSON value on each line of r that is not blank.
 func (in *inputFile) eachItem(r io.Reader, yield func(mpreg.Value, error) bool) error {
+	// The decoder waits for three bytes, which would hold back a first line such as "1". It is needed only
+	// after a byte order mark, and none begins with ASCII.
+	buffered := bufio.NewReader(r)
+	first, err := buffered.Peek(1)
+	if errors.Is(err, io.EOF) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if r = buffered; first[0] >= utf8.RuneSelf {
+		r = textfile.NewReader(r)
+	}
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, maxLineBytes)
 	number := 1
 	for ; lines.Scan() && lines.Err() == nil; number++ { // after an error, the last line may be incomplete
-		line := lines.Bytes()
-		if number == 1 {
-			line = bytes.TrimPrefix(line, []byte("\ufeff"))
-		}
-		if line = bytes.TrimSpace(line); len(line) == 0 {
+		line := bytes.TrimSpace(lines.Bytes())
+		if len(line) == 0 {
 			continue
 		}
 		var item json.RawMessage

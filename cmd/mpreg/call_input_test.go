@@ -65,6 +65,7 @@ func TestCallInput(t *testing.T) {
 		{[]string{"join", "test", `"aGk="`}, "", exitOK, "test hi []\n"},
 		{[]string{"echo", "-"}, "", exitOK, "-\n"},
 		{[]string{"double", "--items=-", "--stream"}, "\ufeff1\r\n\n9007199254740993", exitOK, "2\n18014398509481986\n"},
+		{[]string{"double", "--items=-", "--stream"}, saved("1\r\n2\r\n")["UTF-16"], exitOK, "2\n4\n"},
 		{[]string{"double", "--items", "-", "-o", "json"}, "", exitOK, "[]\n"},
 		{[]string{"double", "--items", "-"}, "1\n\nx\n", exitFailed, "line 3 of standard input is not a JSON value"},
 		{[]string{"echo", "--input", file}, "", exitNotExecuted, "takes none there"},

@@ -25,6 +25,7 @@ import (
 	"github.com/mpreg/mpreg"
 
 	"github.com/mpreg/mpreg/internal/atomicfile" //nolint:depguard // the tests of nodes replace files in the same way
+	"github.com/mpreg/mpreg/internal/textfile"   //nolint:depguard // reads files as a node does
 )
 
 type certCommand struct {
@@ -141,7 +142,7 @@ func ownNames(hostname string) []string {
 // authority returns the CA of the directory, and makes it if there is none.
 func (c *certCommand) authority() (*tls.Certificate, error) {
 	cert, key := filepath.Join(c.Dir, "ca.pem"), filepath.Join(c.Dir, "ca-key.pem")
-	ca, err := tls.LoadX509KeyPair(cert, key)
+	ca, err := readKeyPair(cert, key)
 	switch {
 	case err == nil:
 		return &ca, nil
@@ -170,7 +171,7 @@ func exists(name string) bool {
 // certificate must not be replaced: one from another CA cannot be issued again, and a running node or
 // client would reload one of the other kind.
 func (c *certCommand) previous(name string, ca *tls.Certificate) (old *x509.Certificate, err error) {
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return old, nil
 	}

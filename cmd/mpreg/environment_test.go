@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // inDirectory runs the rest of the test in a directory with a file .env, and without
@@ -57,11 +61,33 @@ func TestInvalidEnvFile(t *testing.T) {
 		"MPREG_URL=$NOBODY_HAS_SET_THIS\n":        {exitUsage, "", "line 1 of .env refers to an unset variable"},
 		"MPREG_URL=\"" + url + "\" x\nA=1\n":      {exitUsage, "", "MPREG_URL: line 1 of .env is not a NAME=value assignment"},
 		"A=1\n{\"MPREG_URL\": \"" + url + "\"}\n": {exitUsage, "", "MPREG_URL: line 2 of .env is not a NAME=value assignment"},
+		"A=$NOBODY_HAS_SET_THIS\nMPREG_URL=$A\n":  {exitUsage, "", "line 2 of .env depends on line 1, which refers to an unset variable"},
+		"MPREG_URL=" + url + "\nA\x00=\x001\x00":  {exitUsage, "", "reading .env: line 2 has a NUL byte"},
 	} {
 		inDirectory(t, file)
 		got := execute(t.Context(), "", "call", "echo", "1")
 		if got.status != want.status || got.out != want.out || !strings.Contains(got.err, want.err) || want.err == "" && got.err != "" {
 			t.Errorf("%q: got %+v, want %+v", file, got, want)
+		}
+	}
+}
+
+func TestEnvironmentOverridesReference(t *testing.T) {
+	inDirectory(t, "NODE="+testkit.Nowhere+"\nMPREG_URL=${NODE}\n")
+	t.Setenv("NODE", startNode(t, nil))
+	if got, want := execute(t.Context(), "", "call", "echo", "1"), (outcome{exitOK, "1\n", ""}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestServeStopsIfAccessFileIsInDoubt(t *testing.T) {
+	for _, file := range []string{"MPREG_ACCESS=$NOBODY_HAS_SET_THIS\n", "MPREG_ACCESS='access.toml\n", "MPREG_ACCESS access.toml"} {
+		inDirectory(t, file)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // stops a node that does start
+		got := execute(ctx, "", "serve", "--port", "0")
+		cancel()
+		if got.status != exitUsage || !strings.Contains(got.err, "MPREG_ACCESS: line 1 of .env") {
+			t.Errorf("%q: got %+v", file, got)
 		}
 	}
 }

@@ -63,7 +63,8 @@ func FuzzItemsFile(f *testing.F) {
 			return true
 		})
 		wantErr := "<nil>"
-		for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
+		decoded, _ := plainText([]byte(text), nil)
+		for i, line := range strings.Split(string(decoded), "\n") {
 			if line = strings.TrimSpace(line); json.Valid([]byte(line)) {
 				want = append(want, line)
 			} else if line != "" {
