@@ -53,7 +53,7 @@ func TestMetadataStaysOutOfNestedCalls(t *testing.T) {
 		}})
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", strings.Repeat("secret", 3000))
 		got, err := stubOf(c.Client()).UnaryCall(ctx, nil, mpreggrpc.With(mpreg.Header("Tenant", "acme")))
-		if want := "map[tenant:[acme]] map[Tenant:acme]"; got.GetUsername() != want {
+		if want := "map[] map[Tenant:acme mpreg.call.grpc:]"; got.GetUsername() != want {
 			t.Errorf("the nested call sees %.200s, %v; want %s", got.GetUsername(), err, want)
 		}
 		_, err = nested.UnaryCall(t.Context(), nil)

@@ -83,7 +83,7 @@ func (w witness) UnaryCall(ctx context.Context, _ *pb.SimpleRequest) (*pb.Simple
 
 // newGuardedRelay returns a node without functions that enforces accessFile, and its audit log.
 // Its peer has a witness at eu and at us, and the health service.
-func newGuardedRelay(t *testing.T) (*mpreg.Server, *testkit.Journal) {
+func newGuardedRelay(t *testing.T, opts ...mpreg.ServerOption) (*mpreg.Server, *testkit.Journal) {
 	t.Helper()
 	placeholder := regexp.MustCompile(`HASH\((\w+)\)`)
 	text := placeholder.ReplaceAllStringFunc(accessFile, func(s string) string {
@@ -104,7 +104,7 @@ func newGuardedRelay(t *testing.T) (*mpreg.Server, *testkit.Journal) {
 
 	audit := &testkit.Journal{All: true}
 	relay := nodetest.Serve(t, mpreg.Config{Name: "relay", Peers: []string{provider.URL()}},
-		append(file.Options(audit.Logger()), mpreg.WithToken("nodes"))...)
+		append(slices.Concat(file.Options(audit.Logger()), opts), mpreg.WithToken("nodes"))...)
 	nodetest.Acquainted(t, provider, relay)
 	return relay, audit
 }
@@ -236,13 +236,14 @@ func listServices(ctx context.Context, conn *grpc.ClientConn) (names []string, e
 }
 
 func TestAccessByCertificate(t *testing.T) {
-	relay, _ := newGuardedRelay(t)
 	ca := testkit.NewCA(t)
 	issue := func(ca *testkit.CA, name string) []tls.Certificate {
 		cert, err := tls.LoadX509KeyPair(ca.Issue(name))
 		testkit.Must(t, err)
 		return []tls.Certificate{cert}
 	}
+	relay, _ := newGuardedRelay(t, mpreg.WithClientCAs(ca.Trusted().RootCAs),
+		mpreg.WithTLS(&tls.Config{Certificates: issue(ca, "relay"), ClientAuth: tls.RequestClientCert}))
 	for name, c := range map[string]struct {
 		clientAuth   tls.ClientAuthType
 		certificates []tls.Certificate
