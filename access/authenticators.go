@@ -14,7 +14,7 @@ import (
 // JWT returns an authenticator that accepts JSON Web Tokens with the given issuer and audience.
 // keys is one of:
 //
-//   - the name of a file that holds a JWKS or PEM-encoded public keys, which is reloaded when it changes
+//   - the name of a file that holds a JWKS, or PEM-encoded public keys or certificates, which is reloaded when it changes
 //   - the https URL of a JWKS, which is fetched when the first token arrives, cached and refreshed
 //   - empty, to find that URL in the discovery document of issuedBy
 //
@@ -29,6 +29,9 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 	reader, err := (&issuer{Issuer: issuedBy, Audience: audience, Keys: keys}).reader(".")
 	if err != nil {
 		return nil, fmt.Errorf("access: JWT: %w", err)
+	}
+	if file := reader.file(); file != nil && file.Loaded().flaw != nil {
+		slog.Default().Warn("some keys are not in effect", "err", file.Loaded().flaw)
 	}
 	return func(ctx context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		found, until, err := reader.read(ctx, slog.Default(), c.Token)

@@ -36,6 +36,7 @@ func FuzzAccessFile(f *testing.F) {
 		"caller = [{name = 'a', certificate = 'CN=a', node = true, rate = nan}, {name = 'b', certificate = '*.b', offer = true}]",
 		"[[caller]]\nname = 'a'\nclaims = {a.b = [1, true], scope = 'x'}\n[jwt]\nissuer = 'https://127.0.0.1:1'\naudience = 'a'",
 		"[jwt]\nissuer = 'i'\naudience = 'a'\nkeys = 'keys.json'",
+		"[[caller]]\nname = 'a'\ncertificate = 'a'\n[[Caller]]\nname = 'a'\nat = []\nAT = []\n[CALLER.claims.a]\n[JWT]\nissuer = 'a'\nIssuer = 'b'",
 		"[[caller]]\nnames = 1979-05-27", "[caller]\ncall = 'a'", "\xff\xfe#\x00",
 	} {
 		f.Add([]byte(seed))
@@ -70,6 +71,15 @@ func FuzzAccessFile(f *testing.F) {
 		if toml.Unmarshal(text, &tree) != nil || hasCaseVariants(tree) {
 			return
 		}
+		var whole document
+		testkit.Must(t, toml.Unmarshal(text, &whole))
+		direct := &policy{byName: map[string]*caller{}, byToken: map[hash]*caller{}}
+		for i := range whole.Caller {
+			_, _ = direct.add(&whole.Caller[i])
+		}
+		if describeCallers(direct) != describeCallers(p) {
+			t.Fatalf("got %s, but %s if the file is decoded as a whole", describeCallers(p), describeCallers(direct))
+		}
 		respelled, err := toml.Marshal(tree)
 		testkit.Must(t, err)
 		if again, err := load(respelled); err != nil || describeCallers(again) != describeCallers(p) {
@@ -87,8 +97,8 @@ func namesOtherDirectory(text []byte) bool {
 	return outside(d.JWT.Keys) || outside(d.JWT.CA)
 }
 
-// hasCaseVariants reports whether a key is not in lower case. The decoder ignores case, so the order of such
-// keys may matter.
+// hasCaseVariants reports whether a key is not in lower case. A map does not keep the order of [[caller]] and
+// [[Caller]] entries.
 func hasCaseVariants(tree any) bool {
 	list, _ := tree.([]any)
 	table, _ := tree.(map[string]any)
@@ -102,6 +112,12 @@ func hasCaseVariants(tree any) bool {
 
 func checkCaller(t *testing.T, p *policy, c *caller) {
 	t.Helper()
+	if c.denial != nil {
+		if c.decide("mpreg.functions", nil).allowed {
+			t.Errorf("the denied caller %q may call", c.Name)
+		}
+		return
+	}
 	if c.Name == "" || p.byName[c.Name] != c {
 		t.Errorf("caller %q has no name of its own", c.Name)
 	}
@@ -129,7 +145,7 @@ func describeCallers(p *policy) string {
 	return text.String()
 }
 
-// FuzzKeyFile checks that a file yields a usable key or an error, and that only long secrets verify HS256.
+// FuzzKeyFile checks that a file yields a usable key, a flaw or an error, and that only long secrets verify HS256.
 func FuzzKeyFile(f *testing.F) {
 	der, err := x509.MarshalPKIXPublicKey(signingKey("a").Public())
 	testkit.Must(f, err)
@@ -137,8 +153,9 @@ func FuzzKeyFile(f *testing.F) {
 	f.Add(jwksOf(f, jwkOf(f, signingKey("a"), map[string]any{"alg": "Ed25519"}), jwkOf(f, []byte(fuzzSecret), map[string]any{"use": "enc"})))
 	f.Add(jwksOf(f, jwkOf(f, []byte(fuzzSecret), map[string]any{"kid": "a", "key_ops": []string{"sign"}})))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		keys, err := parseKeyFile(text)
-		if usable := slices.ContainsFunc(keys, func(k key) bool { return len(k.algorithms) > 0 }); usable != (err == nil) {
+		content, err := parseKeyFile(text)
+		keys := content.keys
+		if usable := slices.ContainsFunc(keys, func(k key) bool { return len(k.algorithms) > 0 }); !usable && err == nil && content.flaw == nil {
 			t.Fatalf("got %+v, %v", keys, err)
 		}
 		for _, k := range keys {

@@ -2,15 +2,18 @@ package access
 
 import (
 	"encoding/json"
-	"slices"
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// maxNamedClaimBytes limits a claim that is in an identity only because the file names it. The identity travels with every
-// forwarded call, and counts toward the limit on its size, while a user can be in hundreds of groups.
-const maxNamedClaimBytes = 2 << 10
+// maxNamedClaimBytes limits a claim that is in an identity only because the file names it, since the identity travels with
+// every forwarded call. It is enough for 800 groups that are named by UUIDs.
+const maxNamedClaimBytes = 32 << 10
+
+var errClaimTooLarge = errors.New("a claim that the access file names is too large")
 
 // texts returns the top-level claims that are strings. Every identity has those.
 func (c claims) texts() map[string]string {
@@ -23,41 +26,39 @@ func (c claims) texts() map[string]string {
 	return texts
 }
 
-// namedClaims holds the rules of all entries of a file, by the path of their claim.
-type namedClaims map[string]claimRules
+// namedClaims is the set of the paths of the claims that some entry of a file names.
+type namedClaims map[string]bool
 
 func namedClaimsOf(callers []*caller) namedClaims {
 	named := make(namedClaims)
 	for _, c := range callers {
 		for _, rule := range c.rules {
-			named[rule.path] = append(named[rule.path], rule)
+			named[rule.path] = true
 		}
 	}
 	return named
 }
 
 // identityClaims returns [mpreg.Identity.Claims] for a verified token with the claims c: its top-level strings, and the
-// named claims under their paths.
-func (n namedClaims) identityClaims(token string, c claims) map[string]string {
+// named claims under their paths. A claim that is too large is an error: with only a part of it, or without it, a function
+// that rejects the members of a group would admit them.
+func (n namedClaims) identityClaims(token string, c claims) (map[string]string, error) {
 	texts := c.texts()
 	var exact claims
-	for path, rules := range n {
+	for path := range n {
 		if _, present := texts[path]; present || c.lookup(path) == nil {
 			continue
 		}
 		if exact == nil {
 			exact = exactClaims(token)
 		}
-		value := exact.lookup(path)
-		text := claimText(value)
-		if list, ok := value.([]any); ok && len(text) > maxNamedClaimBytes {
-			text = claimText(rules.acceptedElements(list))
-		}
-		if len(text) <= maxNamedClaimBytes {
-			texts[path] = text
+		texts[path] = claimText(exact.lookup(path))
+		if size := len(texts[path]); size > maxNamedClaimBytes {
+			return nil, fmt.Errorf("%w: %q of the subject %.128q has %d bytes, and the limit is %d; have the issuer send only the values that you use",
+				errClaimTooLarge, path, texts["sub"], size, maxNamedClaimBytes)
 		}
 	}
-	return texts
+	return texts, nil
 }
 
 // exactClaims parses a verified token again, and keeps its numbers as text. A float64 would round a large ID to another.
@@ -77,14 +78,4 @@ func claimText(value any) string {
 	encoder.SetEscapeHTML(false)
 	_ = encoder.Encode(value) // the value was decoded from JSON
 	return strings.TrimSuffix(text.String(), "\n")
-}
-
-// acceptedElements returns the elements of a list from exactClaims that some rule accepts.
-func (r claimRules) acceptedElements(list []any) []any {
-	return slices.DeleteFunc(slices.Clone(list), func(element any) bool {
-		if number, ok := element.(json.Number); ok {
-			element, _ = number.Float64() // verification has decoded the number as a float64 too
-		}
-		return !slices.ContainsFunc(r, func(rule claimRule) bool { return rule.accepts(element) })
-	})
 }

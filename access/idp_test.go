@@ -50,6 +50,7 @@ func signJWT(t testing.TB, algorithm string, key any, id, issuer string, changes
 	maps.Copy(c, changes)
 	maps.DeleteFunc(c, func(_ string, value any) bool { return value == nil })
 	token := jwt.NewWithClaims(jwt.GetSigningMethod(algorithm), c)
+	token.Header["alg"] = algorithm // a method can have two names
 	if id != "" {
 		token.Header["kid"] = id
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // This file finds the limits that a service escapes because its certificate gets another entry. Stored files must still
-// open, so a node only reports them.
+// open, so such a limit is passed on to that entry; see policy.passOnLimit.
 
 var (
 	hostPattern    = regexp.MustCompile(`^[\w*-]+(\.[\w*-]+)*$`)
@@ -59,15 +59,17 @@ func fold(pattern string) string {
 	return strings.ToLower(strings.Join(strings.Fields(pattern), ""))
 }
 
+// covers reports whether c matches all the certificates that other does.
+func (c *caller) covers(other *caller) bool {
+	return matches(c.folded, other.folded) && hasName(sampleOf(other.Certificate), c.Certificate) // the first test only saves time
+}
+
 // checkPattern returns why no certificate gets the entry c, and how to fix that. Both are empty if some certificate does.
 func (p *policy) checkPattern(c *caller) (cause, fix string) {
 	if fix := spellingFix(c.Certificate); fix != "" {
 		return "its certificate pattern is malformed", fix
 	}
-	sample := sampleOf(c.Certificate)
-	first := p.firstCaller(func(other *caller) bool {
-		return other == c || matches(other.folded, c.folded) && hasName(sample, other.Certificate) // the first test only saves time
-	})
+	first := p.firstCaller(func(other *caller) bool { return other == c || other.Name != c.Name && other.covers(c) })
 	if first != c {
 		return fmt.Sprintf("the earlier entry %q matches all its certificates", first.Name), fmt.Sprintf("move %q above %q", c.Name, first.Name)
 	}
@@ -86,7 +88,7 @@ func (p *policy) doubtAbout(name string) string {
 		}
 	}
 	first := p.firstCaller(func(other *caller) bool {
-		return other == c || strings.Contains(other.Certificate, "*") && (c == nil || competes(other, c))
+		return other == c || other.hasWildcard() && (c == nil || competes(other, c))
 	})
 	if first == c {
 		return ""

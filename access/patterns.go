@@ -132,12 +132,15 @@ func (p *patterns) first(text string) string {
 func (p *patterns) names(text string) bool { return p.byLiteral[literal{whole, text}] != nil }
 
 // String lists the first patterns, for the reason of a rejection.
-func (p *patterns) String() string {
+func (p *patterns) String() string { return abridge(p.list) }
+
+// abridge joins the first elements of a list, which may have thousands in a generated file.
+func abridge(list []string) string {
 	const maxListed = 32
-	if len(p.list) > maxListed {
-		return fmt.Sprintf("%s and %d more", strings.Join(p.list[:maxListed], ", "), len(p.list)-maxListed)
+	if len(list) > maxListed {
+		return fmt.Sprintf("%s and %d more", strings.Join(list[:maxListed], ", "), len(list)-maxListed)
 	}
-	return strings.Join(p.list, ", ")
+	return strings.Join(list, ", ")
 }
 
 // matches reports whether pattern matches all of text. A * matches any substring.

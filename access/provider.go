@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,20 @@ func newProvider(l location) (*provider, error) {
 	return p, nil
 }
 
+// skippedCA returns an error if the CA file has a block that is no certificate, and so is not trusted.
+func (l location) skippedCA() error {
+	if l.ca == "" {
+		return nil
+	}
+	text, _ := textfile.Read(l.ca) // a fetch reports the error
+	for _, block := range splitPEM(text) {
+		if block.Block == nil || !x509.NewCertPool().AppendCertsFromPEM(pem.EncodeToMemory(block.Block)) {
+			return fmt.Errorf("%s: line %d: the PEM block is not a valid certificate; replace or remove it", l.ca, block.line)
+		}
+	}
+	return nil
+}
+
 // newTransport returns the transport for one fetch. Fetches are rare, so each one reads the CA file
 // again, and leaves no connection open.
 func (l location) newTransport() (http.RoundTripper, error) {
@@ -100,7 +115,7 @@ func isLoopback(u *url.URL) bool {
 	return err == nil && address.IsLoopback() || u.Hostname() == "localhost"
 }
 
-// fetch downloads the key set. It fails unless the set has a usable key.
+// fetch downloads the key set. The set may have no usable key.
 func (p *provider) fetch(ctx context.Context) (keySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
@@ -175,11 +190,7 @@ func (p *provider) getKeys(ctx context.Context, client *http.Client) (keySet, er
 	if err != nil {
 		return nil, err
 	}
-	keys, err := parseJWKS(text, publishedKey)
-	if err != nil {
-		return nil, err
-	}
-	return keys, keys.checkUsable()
+	return parseJWKS(text, publishedKey)
 }
 
 // publishedKey converts an entry of a downloaded JWKS.

@@ -79,7 +79,10 @@ func TestFetch(t *testing.T) {
 		testkit.Must(t, err)
 		fake.intercept(p)
 		p.timeout = testkit.Patience
-		_, err = p.fetch(t.Context())
+		set, err := p.fetch(t.Context())
+		if err == nil {
+			err = set.checkUsable()
+		}
 		if (err == nil) != (row.want == "") || !strings.Contains(fmt.Sprint(err), row.want) || fake.count("/forbidden") > 0 {
 			t.Errorf("%s: got %v, want %q; requests: %v", name, err, row.want, fake.requests)
 		}

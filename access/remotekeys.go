@@ -181,7 +181,7 @@ func (r *remoteKeys) advance(ctx context.Context, log *slog.Logger, s *snapshot)
 	}
 }
 
-// fetch replaces the claimed snapshot old. It logs only when fetches start or stop failing.
+// fetch replaces the claimed snapshot old. It logs only when fetches start or stop failing, or yielding a usable key.
 func (r *remoteKeys) fetch(ctx context.Context, log *slog.Logger, old *snapshot) {
 	s := &snapshot{number: r.fetches.Add(1), began: time.Now(), replaced: make(chan struct{})}
 	if s.keys, s.err = r.provider.fetch(ctx); s.err != nil {
@@ -189,15 +189,25 @@ func (r *remoteKeys) fetch(ctx context.Context, log *slog.Logger, old *snapshot)
 	}
 	r.current.Store(s)
 	close(old.replaced)
+	if old.number == 0 || s.err != nil && old.err == nil {
+		if err := r.provider.skippedCA(); err != nil {
+			log.Warn("a block of the identity provider's CA file is skipped", "err", err)
+		}
+	}
+	unusable := s.keys.checkUsable()
+	isNews := old.err != nil || old.number == 0 || (unusable == nil) != (old.keys.checkUsable() == nil)
 	switch {
 	case ctx.Err() != nil: // the node is stopping
 	case s.err != nil && old.err == nil:
 		effect := "keeping the cached ones"
-		if len(s.keys) == 0 {
+		if unusable != nil {
 			effect = "accepting no JWT until a fetch succeeds"
 		}
 		log.Warn("cannot fetch the identity provider's keys; "+effect, "url", r.provider.start.Redacted(), "err", s.err)
-	case s.err == nil && (old.err != nil || old.number == 0):
+	case s.err != nil || !isNews:
+	case unusable != nil:
+		log.Warn("the identity provider publishes no usable key; accepting no JWT until it does", "url", r.provider.start.Redacted(), "err", unusable)
+	default:
 		log.Info("fetched the identity provider's keys", "url", r.provider.start.Redacted())
 	}
 }

@@ -253,10 +253,30 @@ func TestRemovedKey(t *testing.T) {
 	}
 }
 
+func TestLastKeyIsWithdrawn(t *testing.T) {
+	forEncryption := jwksOf(t, jwkOf(t, signingKey("a").Public(), map[string]any{"kid": "a", "use": "enc"}))
+	for _, set := range []string{`{"keys": []}`, `{"keys": null}`, `{"keys": [{"kty": "?"}]}`, string(forEncryption)} {
+		testCache(t, func(t *testing.T, c *cacheTest) {
+			token := c.token("a")
+			c.expect(token, "valid", 0)
+			c.override("/keys", respond(set))
+			testkit.Pass(3 * refreshInterval)
+			c.expect(token, "invalid", maxWait)
+			c.expect("static", "valid", 0)
+			synctest.Wait()
+			if lines := c.log.Take(); len(lines) != 1 || !strings.Contains(lines[0], "publishes no usable key") {
+				t.Errorf("log after %s: %q", set, lines)
+			}
+			c.override("/keys", nil)
+			c.expect(token, "valid", maxWait)
+		})
+	}
+}
+
 func TestOutage(t *testing.T) {
 	for name, fault := range map[string]http.HandlerFunc{
-		"error status": unavailable, "no response": hang, "HTML": respond("<html>"), "empty set": respond(`{"keys": []}`),
-		"no usable key": respond(`{"keys": [{"kty": "?"}]}`), "null": respond("null"),
+		"error status": unavailable, "no response": hang, "HTML": respond("<html>"), "error object": respond(`{"error": "busy"}`),
+		"no list": respond(`{"keys": {}}`), "null": respond("null"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			testCache(t, func(t *testing.T, c *cacheTest) {

@@ -38,6 +38,7 @@ type storedDecisions struct {
 	NodeCalls   []storedCall `toml:"node_calls"`
 	Clients     []storedClient
 	Audit       *struct{ Token, Logged, Unlogged string }
+	Faults      []string // a part of each mistake that is reported
 	Fetched     []string // the paths that the node requests from the identity provider
 }
 
@@ -45,6 +46,7 @@ type storedDecisions struct {
 type storedCredentials struct {
 	Token      string
 	Host       string
+	URI        string
 	CommonName string `toml:"common_name"`
 	Claims     map[string]any
 	NoAudience bool   `toml:"no_audience"`
@@ -105,8 +107,12 @@ func TestStoredAccessFiles(t *testing.T) {
 
 func (want *storedDecisions) checkCredentials(t *testing.T, f *File, ca *testkit.CA) {
 	p := f.source.Latest(testkit.Quiet)
-	if _, err := f.Validate(); err != nil || p.flaw != nil {
-		t.Errorf("some settings are not in effect: %v, %v", err, p.flaw)
+	var faults []string
+	if _, err := f.Validate(); err != nil {
+		faults = strings.Split(err.Error(), "\n")
+	}
+	if !slices.EqualFunc(faults, want.Faults, strings.Contains) {
+		t.Errorf("got the faults %q, want %q", faults, want.Faults)
 	}
 	fake := newFakeProvider(t, storedKey)
 	if remote := p.jwt.remote(); remote != nil {
@@ -155,6 +161,8 @@ func (c storedCredentials) present(t *testing.T) (token string, certificate *x50
 	switch {
 	case c.Host != "":
 		return "", &x509.Certificate{DNSNames: []string{c.Host}}
+	case c.URI != "":
+		return "", withURI(t, c.URI)
 	case c.CommonName != "":
 		return "", &x509.Certificate{Subject: pkix.Name{CommonName: c.CommonName}}
 	case c.Secret != "":

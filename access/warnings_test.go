@@ -45,14 +45,3 @@ func withKeyFile(t *testing.T, fake *fakeProvider) string {
 	settings := fmt.Sprintf("keys = %q", file(t, string(fake.jwks)))
 	return file(t, strings.Replace(fake.accessFile(settings), `sub = "*"`, `sub = "user"`, 1))
 }
-
-func TestRateNaN(t *testing.T) {
-	f, err := Open(file(t, "[[caller]]\nname = 'a'\ncertificate = 'a'\nrate = nan"))
-	testkit.Must(t, err)
-	log := new(testkit.Journal)
-	f.Options(log.Logger())
-	log.Await(t, `caller "a" has no rate limit`)
-	if rate := f.source.Latest(testkit.Quiet).byName["a"].Rate; rate != 0 {
-		t.Errorf("rate = %v, want 0", rate)
-	}
-}

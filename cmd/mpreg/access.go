@@ -27,7 +27,7 @@ type accessCheck struct {
 
 // Help shows an example.
 func (*accessCheck) Help() string {
-	return `The exit status is 1 if the call is denied, and 2 if the file is invalid or has a node_call that can never apply. A node checks every loc of the registration that would run the call, including the node's resources, so pass them all with --loc.
+	return `The exit status is 1 if the call is denied, and 2 if the file is invalid or has a mistake, such as a key that an entry repeats or a node_call that can never apply. A node checks every loc of the registration that would run the call, including the node's resources, so pass them all with --loc.
 
   mpreg access check access.toml --as billing --loc eu invoice.pay
 
@@ -53,14 +53,20 @@ func (c *accessCheck) Run(std stdio) error {
 		return usageError{err}
 	}
 	warnings, faults := file.Validate(slices.DeleteFunc(append([]string{c.As}, c.Via...), func(name string) bool { return name == "" })...)
+	err = c.answer(std, file, warnings)
+	if faults != nil { // the answer shows what a node does with the file, and the status that the file needs a change
+		return usageError{errors.Join(err, faults)}
+	}
+	return err
+}
+
+// answer prints the entry of the certificate and the decision, as far as they were asked for.
+func (c *accessCheck) answer(std stdio, file *access.File, warnings []string) error {
 	result := make(map[string]any)
 	if c.Certificate != "" {
 		if err := c.identify(std, file, result); err != nil {
-			return errors.Join(err, faults)
+			return err
 		}
-	}
-	if faults != nil {
-		return usageError{faults}
 	}
 	if c.Fun == "" {
 		return nil

@@ -84,7 +84,11 @@ func TestAccessCheckOfCertificates(t *testing.T) {
 
 		opsEntry     = `entry "ops": as a client it may call list; it may not join as a node` + "\n"
 		reportsEntry = `entry "reports": node_call limits it to list; as a client it may call no function` + "\n"
-		fault        = `node_call of "reports" never applies, because the earlier entry "all" matches all its certificates; move "reports" above "all"`
+		fault        = `node_call of "reports" never applies as written, because the earlier entry "all" matches all its certificates; ` +
+			`it therefore limits "all" too; move "reports" above "all"`
+
+		twice = `{ name = "ops", certificate = "CN=ops", call = ["list"], at = ["eu"], At = ["*"] },`
+		fix   = `the entry "ops" is denied, because it has both at and At; keep one of them`
 	)
 	for _, row := range []struct {
 		entries, args string
@@ -109,7 +113,11 @@ func TestAccessCheckOfCertificates(t *testing.T) {
 			`{"allowed":true,"entry":"ops","node":false,"permissions":"as a client it may call list; it may not join as a node","why":"\"ops\" may call list"}` + "\n", "",
 		},
 		{all + reports, "--via reports charge", exitUsage, "", fault},
-		{all + reports, "--certificate reports.pem", exitUsage, `entry "all": as a node it may call every function; as a client it may call no function` + "\n", fault},
+		{all + reports, "--certificate reports.pem", exitUsage, `entry "all": the node_call of "reports" limits it to list; as a client it may call no function` + "\n", fault},
+		{all + reports, "--via all charge", exitUsage, "", `denied: "all" may not call "charge": it has the node_call of "reports"`},
+		{all + reports, "--via all list", exitUsage, "allowed: node_call permits every node that the call comes through\n", fault},
+		{twice + all, "--certificate ops.pem", exitUsage, `entry "ops": it is denied` + "\n", fix},
+		{twice + all, "--as ops list", exitUsage, "", "denied: " + fix},
 		{hosts + reports, "--via reports charge", exitFailed, "", `warning: the certificate of "reports" may get the entry "hosts"`},
 		{hosts + reports, "--via reports list", exitOK, "allowed: node_call permits every node that the call comes through\n", ""},
 	} {

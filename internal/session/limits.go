@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/hook"
 )
 
-// This file shows an operator whether the node_call keys of the access file are in effect.
+// This file shows an operator whether the access file is in effect as it is written.
 
 // trialWarning is a problem for as long as the trial lasts, because the warning in the log is soon forgotten.
 var trialWarning = hook.SecurityWarning{
@@ -21,30 +21,30 @@ func (m *Manager) limits() (limits hook.NodeLimits) {
 	if file := m.node.Options.AccessFile; file != nil {
 		limits = file.Limits()
 	}
-	if !m.node.Options.AuthenticatesByAccessFile() { // the application's authenticator selects entries by name
-		limits.Faults = nil
+	if m.node.Options.AuthenticatesByAccessFile() { // the application's authenticator would select entries by name
+		limits.Faults = slices.Concat(limits.Faults, limits.Idle)
 	}
 	return limits
 }
 
-// logNewFaults returns why limits of the access file never apply. It logs the faults that the previous version of the file did
+// logNewFaults returns the mistakes in the access file. It logs those that the previous version of the file did
 // not have, so that a file which is rewritten often does not repeat them.
 func (m *Manager) logNewFaults(previous []hook.SecurityWarning) []hook.SecurityWarning {
 	faults := m.limits().Faults
 	for _, fault := range faults {
 		if !slices.Contains(previous, fault) {
-			fault.Log(m.node.Log)
+			m.node.Log.Warn("mistake in the access file: " + fault.String())
 		}
 	}
 	return faults
 }
 
-// LimitWarnings returns why limits of the access file are not in effect. Unlike the warnings at startup, these do not stop a
-// node with strict security.
+// LimitWarnings returns where the access file is not in effect as it is written. These do not stop a node: a trial is
+// deliberate, and the file denies whatever a mistake leaves in doubt.
 func (m *Manager) LimitWarnings() []hook.SecurityWarning {
 	limits := m.limits()
 	if limits.OnTrial {
-		return slices.Insert(limits.Faults, 0, trialWarning)
+		return append([]hook.SecurityWarning{trialWarning}, limits.Faults...)
 	}
 	return limits.Faults
 }

@@ -106,7 +106,6 @@ func (c *securingCluster) start(i int) *securingNode {
 		TLSCA:          c.setting(i, "MPREG_TLS_CA"),
 		TLSClientCA:    c.setting(i, "MPREG_TLS_CLIENT_CA"),
 		TokenFile:      c.setting(i, "MPREG_TOKEN_FILE"),
-		StrictSecurity: c.setting(i, "MPREG_STRICT_SECURITY") == "true",
 	}
 	listener := c.listen(i)
 	place := mpreg.WithListener(listener)

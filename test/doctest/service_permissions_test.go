@@ -28,8 +28,7 @@ var (
 const tutorialSettings = `MPREG_TLS_CERT=node-0.pem
 MPREG_TLS_KEY=node-0-key.pem
 MPREG_TLS_CA=ca.pem
-MPREG_TOKEN_FILE=cluster.token
-MPREG_STRICT_SECURITY=true`
+MPREG_TOKEN_FILE=cluster.token`
 
 // TestServicePermissionsGuide runs the guide's commands, and applies its settings and files to a cluster under load.
 // One of its nodes is mounted.

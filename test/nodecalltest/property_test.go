@@ -76,9 +76,7 @@ func TestDenialWithoutWarningHolds(t *testing.T) {
 		name := filepath.Join(t.TempDir(), "access.toml")
 		testkit.Must(t, os.WriteFile(name, []byte(text), 0o600))
 		file, err := access.Open(name)
-		if err != nil {
-			continue
-		}
+		testkit.Must(t, err)
 		allowed, _ := file.CheckNodes("charge", "reports")
 		warnings, fault := file.Validate("reports")
 		deniedByName := !allowed && fault == nil && len(warnings) == 0

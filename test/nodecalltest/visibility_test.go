@@ -26,8 +26,7 @@ caller = [
 
 func TestStatusShowsWhetherLimitsApply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		strict := mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.StrictSecurity = true })
-		s := newShop(t, fourServices[:3], withFallback("", "CN=reports,O=Shop"), strict)
+		s := newShop(t, fourServices[:3], withFallback("", "CN=reports,O=Shop"))
 		const missed, matched = "map[reports:[] services:[node-0 node-1]]", "map[reports:[node-1] services:[node-0]]"
 		for _, row := range []struct{ text, entries, problems string }{
 			{"", missed, `node_call of "reports" never applies`},
@@ -57,28 +56,59 @@ func TestStatusShowsWhetherLimitsApply(t *testing.T) {
 	})
 }
 
-func TestLimitThatNeverAppliesIsLoggedOnce(t *testing.T) {
-	for _, ownAuthenticator := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			name := filepath.Join(t.TempDir(), "access.toml")
-			testkit.Must(t, os.WriteFile(name, []byte(withFallback("", "n/a")), 0o600))
-			file, err := access.Open(name)
-			testkit.Must(t, err)
-			var log testkit.Journal
-			opts, want := file.Options(testkit.Quiet), 1
-			if ownAuthenticator { // the patterns are then placeholders
-				opts[0], want = mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "reports"}, "secret")), 0
-			}
-			c := mpregtest.NewCluster(t, 1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
-				return append(opts, mpreg.WithLogger(log.Logger()))
-			}))
-			testkit.Pass(5 * time.Second)
-			testkit.Must(t, os.WriteFile(name, []byte(withFallback("# rewritten", "n/a")), 0o600))
-			testkit.Pass(5 * time.Second)
-			logged := strings.Count(strings.Join(log.Take(), "\n"), `protection not in effect: node_call of "reports" never applies`)
-			if listed := len(c.Node(0).Server().Status().Symptoms); logged != want || listed != want {
-				t.Errorf("own authenticator %t: got %d warnings and %d problems, want %d", ownAuthenticator, logged, listed, want)
-			}
-		})
+func TestShadowedLimitStillHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newShop(t, fourServices[:3], `caller = [
+			{ name = "services", certificate = "CN=*", node = true },
+			{ name = "reports", certificate = "CN=reports", node = true, node_call = [] },
+		]`)
+		s.Node(billing).Server().MustRegister("pay", func() {})
+		pay := func(node int) error {
+			_, err := s.Node(node).Server().Client().With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute)).Call(t.Context(), "pay")
+			return err
+		}
+		testkit.WantError(t, "reports under the wildcard entry", pay(reports), mpreg.PermissionDenied, mpreg.ExecutedNo)
+		s.reload(withFallback("", "CN=reports"))
+		testkit.Must(t, pay(storefront))
+		testkit.WantError(t, "reports under its own entry", pay(reports), mpreg.PermissionDenied, mpreg.ExecutedNo)
+	})
+}
+
+func TestMistakeIsLoggedOnce(t *testing.T) {
+	const malformed = `node_call of "reports" never applies`
+	for _, row := range []struct {
+		text, mistake string
+		needsPatterns bool // with the application's authenticator, they are placeholders
+	}{
+		{withFallback("", "n/a"), malformed, false},
+		{`caller = [{ name = "reports", certificate = "n/a", node = true, node_call = [] }]`, malformed, true},
+		{`caller = [{ name = "reports", certificate = "n/a", rate = nan }]`, `the entry "reports" is denied`, false},
+	} {
+		for _, ownAuthenticator := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				name := filepath.Join(t.TempDir(), "access.toml")
+				testkit.Must(t, os.WriteFile(name, []byte(row.text), 0o600))
+				file, err := access.Open(name)
+				testkit.Must(t, err)
+				var log testkit.Journal
+				opts, want := file.Options(testkit.Quiet), 1
+				if ownAuthenticator {
+					opts[0] = mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Name: "reports"}, "secret"))
+				}
+				if ownAuthenticator && row.needsPatterns {
+					want = 0
+				}
+				c := mpregtest.NewCluster(t, 1, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+					return append(opts, mpreg.WithLogger(log.Logger()))
+				}))
+				testkit.Pass(5 * time.Second)
+				testkit.Must(t, os.WriteFile(name, []byte("# rewritten\n"+row.text), 0o600))
+				testkit.Pass(5 * time.Second)
+				logged := strings.Count(strings.Join(log.Take(), "\n"), "mistake in the access file: "+row.mistake)
+				if listed := len(c.Node(0).Server().Status().Symptoms); logged != want || listed != want {
+					t.Errorf("%s\nown authenticator %t: got %d warnings and %d problems, want %d", row.text, ownAuthenticator, logged, listed, want)
+				}
+			})
+		}
 	}
 }
