@@ -9,12 +9,14 @@ import (
 )
 
 func TestDescribeHidesNodes(t *testing.T) {
-	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind"})
+	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind"}, mpreg.WithToken("node"))
 	testkit.Must(t, behind.Register("f", func(int) {}))
 	nodetest.Run(t, behind)
-	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}}, new(testkit.Journal),
+	options := guard(t, new(testkit.Journal),
+		entry("node", "node", "node = true"),
 		entry("app", "app", `call = ["f"]`),
 		entry("ops", "ops", `call = ["f", "mpreg.peers"]`))
+	s := nodetest.NewServer(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}}, append(options, mpreg.WithToken("node"))...)
 	testkit.Must(t, s.Register("f", func(string) {}))
 	nodetest.Run(t, s)
 	nodetest.Acquainted(t, s, behind)

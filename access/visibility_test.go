@@ -37,12 +37,13 @@ func guard(t *testing.T, log *testkit.Journal, entries ...string) []mpreg.Server
 // caller with the token "app". The gateway has the other node hold every intermediate result.
 func hiding(t *testing.T) *mpreg.Server {
 	t.Helper()
-	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}})
+	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}}, mpreg.WithToken("node"))
 	testkit.Must(t, behind.Register("open", func() {}, "eu"))
 	testkit.Must(t, behind.Register("payroll", mpreg.Func(func() {}, mpreg.Doc("secret")), "secret-1"))
 	testkit.Must(t, behind.Register("pad", func(s string) []string { return []string{s, strings.Repeat("x", 1<<10)} }))
 	nodetest.Run(t, behind)
-	s := guarded(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, new(testkit.Journal),
+	options := guard(t, new(testkit.Journal),
+		entry("node", "node", "node = true"),
 		entry("app", "app", `call = ["open", "pad", "echo"]`),
 		entry("lister", "lister", `call = ["open", "pad", "mpreg.functions"]`),
 		entry("describer", "describer", `call = ["pad", "mpreg.describe"]`),
@@ -50,7 +51,7 @@ func hiding(t *testing.T) *mpreg.Server {
 		entry("eu", "eu", "call = ['*']\nat = ['eu']"),
 		entry("nowhere", "nowhere", "call = ['*']\nat = []"),
 		entry("ops", "ops", `call = ["mpreg.*"]`))
-	nodetest.Run(t, s)
+	s := nodetest.Serve(t, mpreg.Config{Name: "gateway", Peers: []string{behind.URL()}, KeepBytes: 1}, append(options, mpreg.WithToken("node"))...)
 	nodetest.Acquainted(t, s, behind)
 	return s
 }

@@ -23,7 +23,7 @@ COPY mpreg /mpreg
 USER 65534:65534
 # Listen on all interfaces, because other containers cannot reach 127.0.0.1.
 ENV MPREG_HOST=0.0.0.0 MPREG_PORT=6747
-# For the same reason, refuse to start without authentication. To try the image without it, set this to false.
+# Refuse to start without authentication. To try the image without it, set this to false and MPREG_INSECURE to true.
 ENV MPREG_STRICT_SECURITY=true
 ENV MPREG_LAME_DUCK=5s
 EXPOSE 6747

@@ -31,7 +31,8 @@ type process struct {
 // listens but is not yet serving.
 func newProcess(c *Cluster, index int, name string) (*process, error) {
 	p := &process{output: &output{to: c.t.Output()}, done: make(chan struct{})}
-	cfg := mpreg.Config{Name: name, Peers: c.peers(index)}
+	// The node has no port, so it can serve whatever address or proxy a test pretends to come from.
+	cfg := mpreg.Config{Name: name, Peers: c.peers(index), Insecure: true}
 	for _, f := range c.options.configs {
 		f(index, &cfg)
 	}

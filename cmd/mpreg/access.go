@@ -3,12 +3,12 @@ package main
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/access"
 	"github.com/mpreg/mpreg/internal/config/tlsfile" //nolint:depguard // reads a certificate as a node does
+	"github.com/mpreg/mpreg/internal/textfile"       //nolint:depguard // reads files as a node does
 )
 
 type accessCommand struct {
@@ -101,7 +101,7 @@ func (c *accessCheck) report(std stdio, result map[string]any, allowed bool, why
 // identify makes the holder of the certificate the first node of the call, or its client. It adds the entry to result, and
 // prints it.
 func (c *accessCheck) identify(std stdio, file *access.File, result map[string]any) error {
-	data, err := os.ReadFile(c.Certificate)
+	data, err := textfile.Read(c.Certificate)
 	if err != nil {
 		return usageError{err}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/shellword" //nolint:depguard // quotes as a node does
 )
 
 // The scripts ask this command for the words that fit. So they never fall behind
@@ -207,7 +208,7 @@ func (l *typedLine) ask(ctx context.Context, command ...string) []suggestion {
 	var list []suggestion
 	known := make(map[string]bool)
 	for _, n := range named {
-		if !known[n.Name] && quoted(n.Name) == n.Name && !strings.HasPrefix(n.Name, "-") && (&member{State: n.State}).offers() {
+		if !known[n.Name] && shellword.Quote(n.Name) == n.Name && !strings.HasPrefix(n.Name, "-") && (&member{State: n.State}).offers() {
 			list = append(list, suggestion{n.Name, screen.Printable(n.Signature)})
 			known[n.Name] = true
 		}

@@ -9,9 +9,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/internal/shellword" //nolint:depguard // quotes as a node does
 )
 
 // momentary are limits that many calls together fill, by their names in an
@@ -112,7 +112,7 @@ func (f *callFailure) credentialsHint(e *mpreg.Error) string {
 		return "check the token in --token or MPREG_TOKEN"
 	case t.TokenFile != "":
 		return fmt.Sprintf("check the token in %s; if the node has an access file, it must list the output of mpreg token --hash %s",
-			t.TokenFile, quoted(t.TokenFile))
+			t.TokenFile, shellword.Quote(t.TokenFile))
 	}
 	return "provide a token with --token-file, MPREG_TOKEN_FILE or MPREG_TOKEN"
 }
@@ -144,7 +144,7 @@ func (f *callFailure) keywordFlags(e *mpreg.Error) string {
 	var flags []string
 	for _, word := range words[first:] {
 		name, value, _ := strings.Cut(word, "=")
-		flags = append(flags, "--kw "+name+"="+quoted(value))
+		flags = append(flags, "--kw "+name+"="+shellword.Quote(value))
 	}
 	return strings.Join(flags, " ")
 }
@@ -242,19 +242,7 @@ func (t *target) commandLine(command string, args ...string) string {
 	}
 	line = append(line, args...)
 	for i, word := range line {
-		line[i] = quoted(word)
+		line[i] = shellword.Quote(word)
 	}
 	return strings.Join(line, " ")
-}
-
-// quoted returns a word as people type it in a shell. The word may come from
-// another machine, and people copy it.
-func quoted(word string) string {
-	harmless := func(r rune) bool {
-		return unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune("-_./:,+@%", r)
-	}
-	if word != "" && strings.TrimFunc(word, harmless) == "" {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

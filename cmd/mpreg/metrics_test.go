@@ -12,7 +12,7 @@ func TestMetrics(t *testing.T) {
 	for _, row := range []struct {
 		args   []string
 		status int // for a foreign name
-	}{{nil, http.StatusMisdirectedRequest}, {[]string{"--open-metrics"}, http.StatusOK}} {
+	}{{nil, http.StatusForbidden}, {[]string{"--insecure"}, http.StatusMisdirectedRequest}, {[]string{"--open-metrics"}, http.StatusOK}} {
 		nodeURL, stop := serve(t, append(row.args, "--port", "0", "--log-level", "error")...)
 		if got := execute(t.Context(), "", "call", "--url", nodeURL, "echo", "1"); got.status != exitOK {
 			t.Errorf("got %+v, want status %v", got, exitOK)

@@ -32,10 +32,8 @@ func TestConnectionsThatLackTheRequiredCert(t *testing.T) {
 				t.Errorf("%v: LacksRequiredCert(%s) = %t, want %t", auth, name, got, want)
 			}
 		}
-		verifies := auth == tls.RequireAndVerifyClientCert
-		if options.VerifiesClientCerts() != verifies || options.AuthenticatesCallers() != verifies {
-			t.Errorf("%v: VerifiesClientCerts = %t and AuthenticatesCallers = %t, want %t",
-				auth, options.VerifiesClientCerts(), options.AuthenticatesCallers(), verifies)
+		if got, want := options.AuthenticatesCallers(), auth == tls.RequireAndVerifyClientCert; got != want {
+			t.Errorf("%v: AuthenticatesCallers = %t, want %t", auth, got, want)
 		}
 	}
 }

@@ -52,8 +52,7 @@ type ServerOptions struct {
 	Invoker        hook.Invoker // the interceptor chain; nil if there are no interceptors
 	Outgoing       any          // the interceptors of in-process clients, in a type of package mpreg
 
-	IgnoreEnvironment bool              // see [hook.IgnoreEnvironment]
-	SecurityWarnings  []SecurityWarning // set by [Resolve]
+	IgnoreEnvironment bool // see [hook.IgnoreEnvironment]
 }
 
 // StaleFiles names the kinds of files whose current contents are not fully in effect.

@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/hook"
 )
 
-// A protection is a security setting of which a node has at most one, so that a later option replaces an earlier one.
+// A protection is a security setting of which a node has at most one, so that a later option would replace an earlier one.
 type protection struct {
 	name string
 	fix  string // how to get the effect of two options
@@ -17,7 +17,7 @@ const combineAuthorizers = "pass one authorizer that makes both checks"
 
 var (
 	tlsProtection             = protection{"TLS configuration", "put all TLS settings into one option"}
-	tokenProtection           = protection{"token", "pass only TokenFromFile, with the token that the node presents on the first line"}
+	tokenProtection           = protection{"token", "pass only one; to accept several tokens, use TokenFromFile"}
 	authenticatorProtection   = protection{"authenticator", "pass only one: combine yours with AnyOf, or omit the first of an access file's options"}
 	authorizerProtection      = protection{"authorizer", combineAuthorizers}
 	entryAuthorizerProtection = protection{"entry authorizer", combineAuthorizers}
@@ -25,23 +25,19 @@ var (
 	accessFileProtection      = protection{"access rules", "put all callers into one access file"}
 )
 
-// AccessFileOption is the name of an access file's options in a [SecurityWarning].
+// AccessFileOption is the name of an access file's options in an error.
 const AccessFileOption = "access.File.Options"
 
-// protections records which option has set each protection, to warn of those that were replaced.
+// protections records which option has set each protection, to report those that were replaced.
 type protections struct {
 	setBy    map[protection]string
-	replaced []SecurityWarning
+	replaced []error
 }
 
 // record notes that an option has set p or, unless enabled, has removed it.
 func (r *protections) record(p protection, option string, enabled bool) {
 	if earlier, ok := r.setBy[p]; ok {
-		r.replaced = append(r.replaced, SecurityWarning{
-			Setting: earlier,
-			Problem: fmt.Sprintf("%s replaces the %s of an earlier %s", option, p.name, earlier),
-			Fix:     p.fix,
-		})
+		r.replaced = append(r.replaced, fmt.Errorf("%s replaces the %s of an earlier %s; %s", option, p.name, earlier, p.fix))
 	}
 	if !enabled {
 		delete(r.setBy, p)

@@ -6,6 +6,8 @@ type Inspector interface {
 	CatalogVersion() uint64
 	// HasLost reports whether a registration whose name passes match is listed as lost in the node's activity.
 	HasLost(match func(function string) bool) bool
+	// VerifiesTokens reports whether the node verifies the token of every caller that sends one.
+	VerifiesTokens() bool
 }
 
 // Inspect returns the Inspector of server, an *mpreg.Server. Package mpreg sets it for the health checks of mpreggrpc.

@@ -33,7 +33,11 @@ func (h *Handler) SenderOf(r *http.Request) (*Sender, *rpcerr.Error) {
 	caller, ok := r.Context().Value(callerKey{h}).(*session.HTTPCaller)
 	if !ok || !caller.MatchesRequest(r) {
 		var rejection *rpcerr.Error
-		caller, _, rejection = h.sessions.Authenticate(r, session.IfVerified)
+		entrance := session.HostHandler
+		if r.Proto == "" { // no HTTP server has received r: mpreggrpc.Gateway has made it up
+			entrance = session.Gateway
+		}
+		caller, _, rejection = h.sessions.Authenticate(r, entrance)
 		if rejection != nil {
 			return nil, withBearerHint(rejection)
 		}

@@ -21,6 +21,6 @@
 // # Reading order
 //
 // Start with session.go, then follow a call through request.go and response.go. manager.go, connect.go, dial.go and
-// handshake.go open links. principal.go, auth.go, mutual.go and expiry.go decide who may do what. protocol.go hides
-// the differences between the two protocols, whose messages arrive in frames.go and json.go.
+// handshake.go open links. principal.go, local.go, auth.go, mutual.go and expiry.go decide who may do what. protocol.go
+// hides the differences between the two protocols, whose messages arrive in frames.go and json.go.
 package session

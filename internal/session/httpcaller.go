@@ -29,7 +29,7 @@ type HTTPCaller struct {
 //
 // The Host header is checked only on a node without an authenticator. There, a foreign web page could otherwise
 // call the node by pointing its own domain at the node's address (DNS rebinding).
-func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
+func (m *Manager) Authenticate(r *http.Request, entrance Entrance) (caller *HTTPCaller, status int, rejection *rpcerr.Error) {
 	if !m.node.Configured() {
 		return nil, http.StatusServiceUnavailable, rpcerr.ErrNotServing
 	}
@@ -37,10 +37,10 @@ func (m *Manager) Authenticate(r *http.Request, rule CertificateRule) (caller *H
 		return nil, http.StatusForbidden, e
 	}
 	verified := m.withOwnVerification(r)
-	p, rejection, certificateErr := m.identify(verified, rule)
+	p, rejection, certificateErr := m.identify(verified, entrance)
 	switch {
 	case rejection != nil:
-		return nil, authStatus(rejection), rejection
+		return nil, rejection.Code.HTTPStatus(), rejection
 	case p == nil:
 		status = http.StatusUnauthorized
 		rejection = m.missingToken(r.Context(), new(credentialsOf(verified)), certificateErr, howToSendToken(r))

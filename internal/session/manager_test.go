@@ -48,7 +48,7 @@ func TestAuthenticateStatus(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 		r.Header.Set("Authorization", "Bearer "+tt.token)
 		r.Header.Set("Origin", tt.origin)
-		id, status, err := m.Authenticate(r, IfConfigured)
+		id, status, err := m.Authenticate(r, OwnRoute)
 		if ok := tt.want == http.StatusOK; status != tt.want || (err == nil) != ok || ok && id.Origin("", nil).Identity.Name != "ann" {
 			t.Errorf("%+v: got %v, %d, %v", tt, id, status, err)
 		}

@@ -31,53 +31,41 @@ func newNodeManager(tokens ...string) *Manager {
 }
 
 func TestWhichDialedNodeMayJoin(t *testing.T) {
+	const here, elsewhere = "127.0.0.1:1", "10.0.0.2:1"
 	for _, test := range []struct {
-		token        string
-		strict, want bool
+		token, addr            string
+		strict, insecure, want bool
 	}{
-		{token: "member", want: true},
-		{token: "member", strict: true, want: true},
-		{token: "", want: true}, // as anonymousToken
-		{token: "", strict: true},
-		{token: "wrong"},
-		{token: "panic"},
+		{token: "member", addr: elsewhere, want: true},
+		{token: "member", addr: elsewhere, strict: true, want: true},
+		{token: "", addr: here, want: true}, // as anonymousToken
+		{token: "", addr: here, strict: true, insecure: true},
+		{token: "", addr: elsewhere},
+		{token: anonymousToken, addr: elsewhere},
+		{token: "", addr: elsewhere, insecure: true, want: true},
+		{token: "wrong", addr: here, insecure: true},
+		{token: "panic", addr: here},
 	} {
 		m := newNodeManager("member", anonymousToken)
-		m.node.Config.StrictSecurity = test.strict
-		if _, err := m.identifyNode(t.Context(), hook.Credentials{Token: test.token}); (err == nil) != test.want {
-			t.Errorf("token %q, strict %t: got %v, want it accepted: %t", test.token, test.strict, err, test.want)
+		m.node.Config.StrictSecurity, m.node.Config.Insecure = test.strict, test.insecure
+		c := hook.Credentials{Token: test.token, RemoteAddr: test.addr, Headers: new(http.Header)}
+		if _, err := m.identifyNode(t.Context(), c); (err == nil) != test.want {
+			t.Errorf("%+v: got %v", test, err)
 		}
 	}
 }
 
-func TestUncheckedNodeExpiresOnceNodesAreRecognized(t *testing.T) {
-	m := newNodeManager()
-	p, err := m.renew(t.Context(), m.unrecognizedNode())
-	testkit.Must(t, err)
-	m.recognizesNodes.Store(true)
-	if _, err := m.renew(t.Context(), p); err == nil {
-		t.Error("the unchecked node was renewed, want an error now that the authenticator can check nodes")
-	}
-}
-
-func TestRequestThatBypassesClientCertificates(t *testing.T) {
-	for _, strict := range []bool{false, true} {
-		m := newTestManager()
-		m.node.Config.StrictSecurity = strict
-		config.WithTLS(&tls.Config{ClientAuth: tls.RequireAndVerifyClientCert})(&m.node.Options.CommonOptions)
-		_, rejection, _ := m.identify(httptest.NewRequest(http.MethodGet, "/", nil), IfVerified)
-		if strict {
-			testkit.WantError(t, "request to a strict node", rejection, rpcerr.Unauthenticated, rpcerr.ExecutedNo)
-		} else if got := m.SecurityWarnings(); rejection != nil || !slices.Contains(got, config.CertificateBypassed) {
-			t.Errorf("got %v and the warnings %v, want success and a warning", rejection, got)
-		}
-	}
+func TestRequestCannotBypassClientCertificates(t *testing.T) {
+	m := newTestManager()
+	config.WithTLS(&tls.Config{ClientAuth: tls.RequireAndVerifyClientCert})(&m.node.Options.CommonOptions)
+	_, rejection, _ := m.identify(httptest.NewRequest(http.MethodGet, "/", nil), HostHandler)
+	testkit.WantError(t, "request without a certificate", rejection, rpcerr.Unauthenticated, rpcerr.ExecutedNo)
 }
 
 func TestCallerMatchesOnlyItsOwnRequest(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.Header.Set("Authorization", "Bearer member")
-	caller, _, rejection := newNodeManager("member").Authenticate(r, IfConfigured)
+	caller, _, rejection := newNodeManager("member").Authenticate(r, OwnRoute)
 	if rejection != nil || !caller.MatchesRequest(r) {
 		t.Fatalf("got %v, want a caller that matches its request", rejection)
 	}

@@ -99,13 +99,20 @@ func TestClientForRejects(t *testing.T) {
 func TestClientForCertificate(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
-	chain := []*x509.Certificate{{DNSNames: []string{"ann"}}}
+	chainOf := func(ca *testkit.CA) []*x509.Certificate {
+		return []*x509.Certificate{ca.Sign(x509.Certificate{DNSNames: []string{"ann"}}).Leaf}
+	}
+	chain, foreign := chainOf(ca), chainOf(testkit.NewCA(t))
 	for name, cfg := range map[string]mpreg.Config{
-		"required by the node":        {TLSCert: cert, TLSKey: key, TLSClientCA: ca.File},
-		"verified by the application": {},
+		"required by the node": {TLSCert: cert, TLSKey: key, TLSClientCA: ca.File},
+		"optional":             {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := nodetest.Serve(t, cfg, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+			var cas mpreg.ServerOption
+			if cfg.TLSClientCA == "" {
+				cas = mpreg.WithClientCAs(ca.Trusted().RootCAs)
+			}
+			s := nodetest.Serve(t, cfg, cas, mpreg.WithMount("wss://localhost"), mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 				if c.Token != "" {
 					return mpreg.Identity{Name: c.Token}, nil
 				}
@@ -113,11 +120,11 @@ func TestClientForCertificate(t *testing.T) {
 			}))
 			s.MustRegister("caller", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name })
 			r := sentBy(t.Context(), "")
-			for _, r.TLS = range []*tls.ConnectionState{nil, {PeerCertificates: chain}} {
+			for _, r.TLS = range []*tls.ConnectionState{nil, {PeerCertificates: foreign, VerifiedChains: [][]*x509.Certificate{foreign}}} {
 				_, err := s.ClientFor(r)
 				testkit.WantError(t, "call", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 			}
-			r.TLS.VerifiedChains = [][]*x509.Certificate{chain}
+			r.TLS = &tls.ConnectionState{PeerCertificates: chain}
 			if name, err := mpreg.Call[string](t.Context(), clientFor(t, s, r), "caller"); name != "ann" {
 				t.Errorf("the caller is %q, %v", name, err)
 			}

@@ -63,6 +63,7 @@ func TestConfigFromEnv(t *testing.T) {
 		"MPREG_LAME_DUCK":              "9s",
 		"MPREG_STUCK_WORKER_TIMEOUT":   "10m",
 		"MPREG_STRICT_SECURITY":        "true",
+		"MPREG_INSECURE":               "true",
 		"MPREG_UNREACHABLE":            "true",
 		"MPREG_MAX_IN_FLIGHT_BYTES":    "6",
 		"MPREG_MEMORY_LIMIT_BYTES":     "11MiB",
@@ -98,7 +99,7 @@ func TestConfigFromEnv(t *testing.T) {
 		PingTimeout: 7 * time.Millisecond, DrainTimeout: 8 * time.Second, LameDuck: 9 * time.Second,
 		Unreachable: true, MaxInFlightBytes: 6, KeepBytes: 7, LeaseMemoryBytes: 8, MaxLeaseBytes: 9, SendBufferBytes: 10,
 		TLSCert: "cert.pem", TLSKey: "key.pem", TLSCA: "ca.pem", TLSClientCA: "callers.pem", TLSServerName: "shop.default.svc", TokenFile: "token",
-		StuckWorkerTimeout: 10 * time.Minute, StrictSecurity: true, MemoryLimitBytes: 11 << 20,
+		StuckWorkerTimeout: 10 * time.Minute, StrictSecurity: true, Insecure: true, MemoryLimitBytes: 11 << 20,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

@@ -184,7 +184,8 @@ func TestOpenNode(t *testing.T) {
 		cfg      mpreg.Config
 		settings []string
 	}{
-		{mpreg.Config{}, []string{"MPREG_TLS_CERT", "MPREG_TOKEN_FILE"}},
+		{mpreg.Config{}, []string{"MPREG_TOKEN_FILE"}}, // it has no traffic to encrypt
+		{mpreg.Config{Insecure: true}, []string{"MPREG_TLS_CERT", "MPREG_TOKEN_FILE"}},
 		{mpreg.Config{TLSCert: cert, TLSKey: key}, []string{"MPREG_TOKEN_FILE"}},
 		{mpreg.Config{TokenFile: name}, []string{"MPREG_TLS_CERT"}},
 		{mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}, nil},

@@ -100,7 +100,8 @@ func TestRebinding(t *testing.T) {
 func TestOriginBehindProxy(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	testkit.Must(t, err)
-	nodetest.Serve(t, mpreg.Config{AdvertisedURLs: []string{"wss://app.example.com/mpreg", "ws://localhost:6747"}}, mpreg.WithListener(l))
+	nodetest.Serve(t, mpreg.Config{AdvertisedURLs: []string{"wss://app.example.com/mpreg", "ws://localhost:6747"}, Insecure: true},
+		mpreg.WithListener(l))
 	for _, row := range []struct {
 		origin, host string
 		want         int

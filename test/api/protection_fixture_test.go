@@ -86,8 +86,7 @@ func newProtectiveSettings(t *testing.T, ca *testkit.CA) protectiveSettings {
 		"lenient WithEntryAuthorizer": option(mpreg.WithEntryAuthorizer(allowAll)),
 		"lenient WithDrainAuthorizer": option(mpreg.WithDrainAuthorizer(allowAll)),
 
-		"WithTLS":                 option(mpreg.WithTLS(&tls.Config{Certificates: certificates})),
-		"WithTLS with unused CAs": option(mpreg.WithTLS(&tls.Config{Certificates: certificates, ClientCAs: cas})),
+		"WithTLS": option(mpreg.WithTLS(&tls.Config{Certificates: certificates})),
 		"mutual WithTLS": option(mpreg.WithTLS(&tls.Config{
 			Certificates: certificates, ClientCAs: cas, ClientAuth: tls.RequireAndVerifyClientCert,
 		})),
@@ -122,15 +121,4 @@ func (all protectiveSettings) newServer(t *testing.T, cfg mpreg.Config, names []
 	s.MustRegister("read", func() {})
 	s.MustRegister("delete", func() {})
 	return s, nil
-}
-
-// securityWarnings returns the summaries of a node's security symptoms, one per line.
-func securityWarnings(s *mpreg.Server) string {
-	var lines []string
-	for _, symptom := range s.Status().Symptoms {
-		if symptom.Kind == "security" {
-			lines = append(lines, symptom.Summary)
-		}
-	}
-	return strings.Join(lines, "\n")
 }

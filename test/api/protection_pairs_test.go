@@ -127,8 +127,7 @@ func mayJoin(t *testing.T, s *mpreg.Server, tlsConfig *tls.Config, token string)
 }
 
 // TestPairsOfProtections starts a node with every ordered pair of settings. What either setting alone denies on
-// the node's own port must be denied at every entrance, unless the node has a warning or refuses to start.
-// A strict node never starts with a warning.
+// the node's own port must be denied at every entrance, unless the node refuses to start.
 func TestPairsOfProtections(t *testing.T) {
 	testkit.Large(t)
 	ca := testkit.NewCA(t)
@@ -145,9 +144,9 @@ func TestPairsOfProtections(t *testing.T) {
 	}
 	for _, first := range names {
 		for _, second := range names {
-			for _, mode := range []struct{ mounted, strict bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
-				t.Run(fmt.Sprintf("%s, %s, %+v", first, second, mode), func(t *testing.T) {
-					pairs.check(t, []string{first, second}, mode.mounted, mode.strict)
+			for _, mounted := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, %s, mounted %t", first, second, mounted), func(t *testing.T) {
+					pairs.check(t, []string{first, second}, mounted)
 				})
 			}
 		}
@@ -174,38 +173,30 @@ func (p protectionPairs) measureAlone(t *testing.T, name string) {
 	p.allowedAlone[name] = allowed
 }
 
-func (p protectionPairs) check(t *testing.T, pair []string, mounted, strict bool) {
+func (p protectionPairs) check(t *testing.T, pair []string, mounted bool) {
 	var mount mpreg.ServerOption
 	entrances := 4
 	if mounted {
 		mount = mpreg.WithMount("wss://localhost")
 		entrances = 2
 	}
-	s, err := p.settings.newServer(t, mpreg.Config{StrictSecurity: strict}, pair, mount)
+	s, err := p.settings.newServer(t, mpreg.Config{}, pair, mount)
 	if err != nil {
 		conflict := strings.Contains(err.Error(), "configured both") || strings.Contains(err.Error(), "WithMount")
-		if !strict && !conflict {
+		if !conflict && !strings.Contains(err.Error(), "protection not in effect") {
 			t.Errorf("NewServer = %v, want a node that starts", err)
 		}
 		return
 	}
 	nodetest.Run(t, s)
-	if !strict && securityWarnings(s) != "" {
-		return
-	}
 	allowed := p.probe.allowed(t, s, mounted)
 	if got := allowed[accessAttempt{"staff", true, "read"}]; len(got) != entrances {
 		t.Errorf("a caller with all credentials reads through %v, want all %d entrances", got, entrances)
 	}
-	bypassed := securityWarnings(s) != ""
-	if strict && bypassed {
-		t.Errorf("a strict node has the warning %q", securityWarnings(s))
-	}
 	for attempt, entrances := range allowed {
 		for i, name := range pair {
-			warned := bypassed && (name == "mutual WithTLS" || name == "MPREG_TLS_CLIENT_CA")
-			if p.allowedAlone[name][attempt] == nil && !warned && !admitsOnPurpose(name, pair[1-i], attempt) {
-				t.Errorf("%+v succeeds through %v without a warning, but %s denies it", attempt, entrances, name)
+			if p.allowedAlone[name][attempt] == nil && !admitsOnPurpose(name, pair[1-i], attempt) {
+				t.Errorf("%+v succeeds through %v, but %s denies it", attempt, entrances, name)
 			}
 		}
 	}

@@ -10,7 +10,10 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -18,8 +21,14 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-func TestSecurityWarnings(t *testing.T) {
-	settings := newProtectiveSettings(t, testkit.NewCA(t))
+func TestProtectionNotInEffect(t *testing.T) {
+	ca := testkit.NewCA(t)
+	settings := newProtectiveSettings(t, ca)
+	settings["WithTLS with unused CAs"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithTLS(&tls.Config{
+		Certificates: []tls.Certificate{ca.Sign(x509.Certificate{})}, ClientCAs: ca.Trusted().RootCAs,
+	})}}
+	settings["MPREG_TLS_CLIENTCA"] = protectiveSetting{variable: "MPREG_TLS_CLIENTCA"}
+	settings["MPREG_TOKEN_PATH"] = protectiveSetting{variable: "MPREG_TOKEN_PATH"}
 	settings["ws mount"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithMount("ws://localhost")}}
 	settings["wss mount"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithMount("wss://localhost")}}
 	settings["access rules"] = protectiveSetting{options: settings["access file"].options[1:]}
@@ -36,15 +45,19 @@ func TestSecurityWarnings(t *testing.T) {
 		"lenient WithDrainAuthorizer, access file":      "of an earlier WithDrainAuthorizer",
 		"WithAuthenticator, no authenticator":           "WithAuthenticator replaces",
 		"MPREG_ACCESS, WithEntryAuthorizer":             "MPREG_ACCESS is ignored",
-		"MPREG_TOKEN_FILE, WithToken":                   "MPREG_TOKEN_FILE is ignored",
+		"MPREG_TLS_CLIENTCA, WithToken":                 "rename it to MPREG_TLS_CLIENT_CA",
+		"WithAuthorizer, lenient WithAuthorizer":        "pass one authorizer that makes both checks",
+		"MPREG_TOKEN_FILE":                              "MPREG_TOKEN_FILE is ignored",
 		"TLS callback, TokenFromFile":                   "WithTLS has GetConfigForClient",
 		"MPREG_TLS_CA":                                  "MPREG_TLS_CA is ignored",
 		"WithTLS with unused CAs":                       "WithTLS has ClientCAs",
-		"mutual WithTLS, wss mount":                     "WithTLS requires client certificates",
 		"WithTLS, ws mount":                             "mounted at a ws:// URL",
 
 		// The manual describes these setups.
-		"mutual WithTLS": "",
+		"mutual WithTLS":              "",
+		"mutual WithTLS, wss mount":   "",
+		"MPREG_TOKEN_FILE, WithToken": "",
+		"MPREG_TOKEN_PATH":            "",
 		"Config.TLSClientCA, Config.TokenFile, MPREG_TOKEN_FILE, MPREG_TLS_CERT, MPREG_TLS_CLIENT_CA":    "",
 		"WithToken, WithAuthenticator, WithAuthorizer, WithEntryAuthorizer, lenient WithDrainAuthorizer": "",
 		"Config.TokenFile, access file, MPREG_ACCESS, WithEntryAuthorizer, WithAuthorizer":               "",
@@ -53,26 +66,10 @@ func TestSecurityWarnings(t *testing.T) {
 		"TokenFromFile, TLSFromFiles for dialing, MPREG_TLS_CA, wss mount": "",
 	} {
 		t.Run(list, func(t *testing.T) {
-			check := func(source, got string) {
-				if !strings.Contains(got, want) || (want == "" && got != "") {
-					t.Errorf("%s: got %q, want %q", source, got, want)
-				}
+			_, err := settings.newServer(t, mpreg.Config{}, strings.Split(list, ", "))
+			if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("NewServer = %v, want the error %q", err, want)
 			}
-			names := strings.Split(list, ", ")
-			var log testkit.Journal
-			s, err := settings.newServer(t, mpreg.Config{}, names, mpreg.WithLogger(log.Logger()))
-			testkit.Must(t, err)
-			stop := nodetest.Run(t, s)
-			check("status", securityWarnings(s))
-			testkit.Must(t, stop())
-			_, logged, _ := strings.Cut(strings.Join(log.Final(t), "\n"), "protection not in effect")
-			check("log", logged)
-
-			refusal := ""
-			if _, err := settings.newServer(t, mpreg.Config{StrictSecurity: true}, names); err != nil {
-				refusal = err.Error()
-			}
-			check("error of a strict node", refusal)
 		})
 	}
 }
@@ -87,12 +84,12 @@ func TestStrictSecurityVariable(t *testing.T) {
 		"MPREG_STRICT_SECURITY=false\nMPREG_PORT=unreadable": "<nil>",
 	} {
 		testkit.Must(t, os.WriteFile(".env", []byte(env), 0o600))
-		_, err := mpreg.NewServer(mpreg.Config{}, mpreg.WithToken("only for nodes"))
+		_, err := mpreg.NewServer(mpreg.Config{})
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("with %q, NewServer = %v, want %s", env, err, want)
 		}
-		if got := securityWarnings(mpregtest.NewCluster(t, 1).Node(0).Server()); got != "" {
-			t.Errorf("with %q, a test node has the warning %q, want none", env, got)
+		if _, err := mpregtest.NewCluster(t, 1).Client().Call(t.Context(), "echo", 1); err != nil {
+			t.Errorf("with %q, a call of a test node failed: %v", env, err)
 		}
 	}
 }
@@ -101,9 +98,11 @@ func TestAuthenticatorOutage(t *testing.T) {
 	sessions := func(context.Context, mpreg.Credentials) (mpreg.Identity, error) {
 		return mpreg.Identity{}, fmt.Errorf("private-host is down: %w", mpreg.Unavailable)
 	}
-	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.AnyOf(mpreg.TokenHolder(mpreg.Identity{}, "other"), sessions)))
+	ca := testkit.NewCA(t)
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(mpreg.AnyOf(mpreg.TokenHolder(mpreg.Identity{}, "other"), sessions)),
+		mpreg.WithMount("wss://localhost"), mpreg.WithClientCAs(ca.Trusted().RootCAs))
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/call/echo", http.NoBody)
-	r.TLS.VerifiedChains = [][]*x509.Certificate{{{}}}
+	r.TLS.PeerCertificates = []*x509.Certificate{ca.Sign(x509.Certificate{}).Leaf}
 	if _, err := s.ClientFor(r); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("ClientFor with only a certificate = %v, want unavailable", err)
 	}
@@ -117,5 +116,58 @@ func TestAuthenticatorOutage(t *testing.T) {
 	}
 	if got := fmt.Sprint(s.Status().Symptoms); strings.Contains(got, "private-host") {
 		t.Errorf("the symptoms reveal the authenticator's text: %s", got)
+	}
+}
+
+// A function is the only source of a node's token, and replaces it.
+func TestNodeFollowsItsTokenFunc(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var current atomic.Value
+		current.Store("first")
+		get := func(context.Context) (string, error) { return current.Load().(string), nil }
+		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+			return []mpreg.ServerOption{mpreg.WithTokenFunc(get)}
+		}))
+		following, stale := c.Client(mpreg.WithTokenFunc(get)), c.Client(mpreg.WithToken("first"))
+		_, err := stale.Call(t.Context(), "echo", 1)
+		testkit.Must(t, err)
+		for i := range 1200 {
+			if i == 295 { // just before the open connections are checked
+				current.Store("second")
+			}
+			for _, node := range c.Nodes() {
+				_, err = following.With(mpreg.OnNode(node.Name())).Call(t.Context(), "echo", 1)
+				testkit.Must(t, err)
+			}
+			testkit.Pass(100 * time.Millisecond)
+		}
+		_, err = stale.Call(t.Context(), "echo", 1)
+		testkit.WantError(t, "a call with the replaced token", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+	})
+}
+
+func TestRecentErrorsNeedNodeCredentials(t *testing.T) {
+	authenticate := mpreg.AnyOf(
+		mpreg.TokenHolder(mpreg.Identity{Name: "nodes", Node: true}, "node"),
+		mpreg.TokenHolder(mpreg.Identity{Name: "bob"}, "named"), mpreg.TokenHolder(mpreg.Identity{Worker: true}, "unnamed"))
+	c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
+		return []mpreg.ServerOption{mpreg.WithToken("node"), mpreg.WithAuthenticator(authenticate)}
+	}))
+	for _, node := range c.Nodes() {
+		_, err := c.Node(0).Server().Client().With(mpreg.OnNode(node.Name())).Call(t.Context(), "mpreg.requests")
+		testkit.Must(t, err)
+		_, err = c.Client(mpreg.WithToken("node"), mpreg.OnNode(node.Name())).Call(t.Context(), "mpreg.requests")
+		testkit.Must(t, err)
+		for _, token := range []string{"named", "unnamed"} {
+			_, err = c.Client(mpreg.WithToken(token), mpreg.OnNode(node.Name())).Call(t.Context(), "mpreg.requests")
+			testkit.WantError(t, token, err, mpreg.PermissionDenied, mpreg.ExecutedNo)
+		}
+	}
+	const graph = `{"cmds": [{"name": "a", "fun": "mpreg.status"}, {"name": "b", "fun": "mpreg.requests"}]}`
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost/run", strings.NewReader(graph))
+	r.Header.Set("Authorization", "Bearer named")
+	w := httptest.NewRecorder()
+	if c.Node(0).Server().HTTP().ServeHTTP(w, r); w.Code != http.StatusForbidden {
+		t.Errorf("a call graph over HTTP got status %d and %s, want 403", w.Code, w.Body)
 	}
 }

@@ -56,7 +56,7 @@ func TestRejectedNodeIsNotReady(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				network := testkit.NewNetwork("a", "b")
 				var fixed atomic.Bool
-				seed := nodeOn(t, network, "a", mpreg.Config{},
+				seed := nodeOn(t, network, "a", mpreg.Config{}, mpreg.WithToken(tt.token),
 					mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 						if c.Token == "wrong" && !fixed.Load() {
 							return mpreg.Identity{}, errors.New("unknown token")

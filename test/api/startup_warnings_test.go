@@ -16,10 +16,10 @@ func TestWarningAboutClientToken(t *testing.T) {
 		option   mpreg.ServerOption
 		warnings int
 	}{
-		"open node":            {testkit.Secret, nil, 1},
-		"token only for nodes": {testkit.Secret, mpreg.WithToken("nodes"), 1},
-		"authenticator":        {testkit.Secret, mpreg.WithAuthenticator(namedByToken), 0},
-		"no variable":          {"", nil, 0},
+		"open node":     {testkit.Secret, nil, 1},
+		"own token":     {testkit.Secret, mpreg.WithToken("nodes"), 0},
+		"authenticator": {testkit.Secret, mpreg.WithAuthenticator(namedByToken), 0},
+		"no variable":   {"", nil, 0},
 	} {
 		t.Setenv("MPREG_TOKEN", test.token)
 		var log testkit.Journal

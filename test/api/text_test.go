@@ -85,6 +85,7 @@ func TestDotEnvInLegacyCodePage(t *testing.T) {
 		if _, _, err := mpreg.LookupEnv("CITY"); (err != nil) != strings.Contains(text, "CITY=") {
 			t.Errorf("%q: LookupEnv: %v", text, err)
 		}
+		environment(t, "", nil)
 		warnings(t, mpreg.Config{}) // or the next test's node would log them
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 )
 
-// The application's server may request certificates without verifying them. Its callers can then present any name, so
-// no setting may treat such a certificate as a credential.
+// The application's server may trust more CAs than the node, or request certificates without verifying them. Its callers can
+// then present any name, so no setting may treat such a certificate as a credential.
 func TestUnverifiedCertificateIsNoCredential(t *testing.T) {
 	ca := testkit.NewCA(t)
 	cert, key := ca.Issue("node")
@@ -31,49 +31,42 @@ func TestUnverifiedCertificateIsNoCredential(t *testing.T) {
 	file, err := access.Open(name)
 	testkit.Must(t, err)
 
-	chain := []*x509.Certificate{{DNSNames: []string{"ann.example.com"}}}
-	request := func(token string, verified ...[]*x509.Certificate) *http.Request {
+	request := func(issuer *testkit.CA, token string) *http.Request {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/call/ping", http.NoBody)
 		r.Header = config.AuthHeader(token)
-		r.TLS.PeerCertificates, r.TLS.VerifiedChains = chain, verified
+		r.TLS.PeerCertificates = []*x509.Certificate{issuer.Sign(x509.Certificate{DNSNames: []string{"ann.example.com"}}).Leaf}
+		r.TLS.VerifiedChains = [][]*x509.Certificate{r.TLS.PeerCertificates}
 		return r
 	}
+	byCertificate := mpreg.WithAuthenticator(access.Certificate("ann.example.com", mpreg.Identity{Name: "ann"}))
+	partner := testkit.NewCA(t)
 	for name, c := range map[string]struct {
 		config  mpreg.Config
 		options []mpreg.ServerOption
+		noCAs   bool
 	}{
-		"strict mutual WithTLS": {mpreg.Config{StrictSecurity: true}, []mpreg.ServerOption{mutual}},
-		"Config.TLSClientCA":    {config: mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}},
-		"access.Certificate":    {options: []mpreg.ServerOption{mpreg.WithAuthenticator(access.Certificate("ann.example.com", mpreg.Identity{Name: "ann"}))}},
-		"access file":           {options: file.Options(testkit.Quiet)},
+		"mutual WithTLS":                 {options: []mpreg.ServerOption{mutual}},
+		"Config.TLSClientCA":             {config: mpreg.Config{TLSCert: cert, TLSKey: key, TLSClientCA: ca.File}},
+		"access.Certificate":             {options: []mpreg.ServerOption{mutual, byCertificate}},
+		"access file":                    {options: append(file.Options(testkit.Quiet), mutual)},
+		"access.Certificate without CAs": {options: []mpreg.ServerOption{byCertificate}, noCAs: true},
+		"access file without CAs":        {options: file.Options(testkit.Quiet), noCAs: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := nodetest.Serve(t, c.config, c.options...)
 			s.MustRegister("ping", func() {})
-			if _, err := s.ClientFor(request("", chain)); err != nil {
-				t.Errorf("ClientFor with a verified certificate: %v", err)
+			if _, err := s.ClientFor(request(ca, "")); (err != nil) != c.noCAs {
+				t.Errorf("ClientFor with a certificate of the cluster's CA: %v", err)
 			}
 			for _, token := range []string{"", "invalid"} { // only a request with a token gets as far as the authenticator
-				_, err := s.ClientFor(request(token))
+				_, err := s.ClientFor(request(partner, token))
 				testkit.WantError(t, "ClientFor with the token "+token, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 				w := httptest.NewRecorder()
-				s.HTTP().ServeHTTP(w, request(token))
+				s.HTTP().ServeHTTP(w, request(partner, token))
 				if w.Code != http.StatusUnauthorized {
 					t.Errorf("Server.HTTP with the token %q: got status %d, want 401", token, w.Code)
 				}
 			}
 		})
 	}
-
-	t.Run("mutual WithTLS warns", func(t *testing.T) {
-		s := nodetest.Serve(t, mpreg.Config{}, mutual)
-		clientFor(t, s, request("", chain))
-		if got := securityWarnings(s); got != "" {
-			t.Errorf("after a verified certificate, got the warning %q, want none", got)
-		}
-		clientFor(t, s, request(""))
-		if securityWarnings(s) == "" {
-			t.Error("after an unverified certificate, got no warning")
-		}
-	})
 }

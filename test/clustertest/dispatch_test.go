@@ -155,14 +155,16 @@ func TestAnonymousStaysAnonymous(t *testing.T) {
 		}
 		return mpreg.Identity{}, errors.New("no")
 	}
-	b := nodetest.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithAuthenticator(auth))
+	b := nodetest.Serve(t, mpreg.Config{Name: "b"}, mpreg.WithAuthenticator(auth), mpreg.WithToken("node"))
 	testkit.Must(t, b.Register("whoami", func(ctx context.Context) mpreg.Identity { return mpreg.InfoFromContext(ctx).Identity }))
 	a := nodetest.Serve(t, mpreg.Config{Name: "a", Peers: []string{b.URL()}}, mpreg.WithToken("node"))
 	nodetest.Acquainted(t, a, b)
 	if _, err := nodetest.Connect(t, b.URL()).Call(t.Context(), "whoami"); !errors.Is(err, mpreg.Unauthenticated) {
 		t.Errorf("anonymous at b: %v", err)
 	}
-	for who, c := range map[string]*mpreg.Client{"an anonymous client of a": nodetest.Connect(t, a.URL()), "a itself": a.Client()} {
+	for who, c := range map[string]*mpreg.Client{
+		"an unnamed client of a": nodetest.Connect(t, a.URL(), mpreg.WithToken("node")), "a itself": a.Client(),
+	} {
 		got, err := mpreg.Call[mpreg.Identity](t.Context(), c, "whoami")
 		testkit.Must(t, err)
 		if got.Name != "" || len(got.Claims) > 0 || got.Node {

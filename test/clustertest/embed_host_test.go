@@ -173,7 +173,7 @@ func TestMountedNodeAdvertisesDialableURLs(t *testing.T) {
 				t.Errorf("a node that is mounted at %s advertises %s", host, text)
 			}
 		}
-		log.Await(t, "node is exposed to the network")
+		log.Await(t, "so it rejects other machines")
 	}
 	var log testkit.Journal
 	nodetest.Serve(t, mpreg.Config{}, mpreg.WithMount("ws://127.0.0.1:0/rpc"), mpreg.WithLogger(log.Logger()))

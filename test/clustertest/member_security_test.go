@@ -344,7 +344,7 @@ func TestTokenStaysWithinTLS(t *testing.T) {
 	})
 }
 
-// TestOneSidedSetups has clusters in which some node cannot check the nodes that it dials. Node 0 is the seed.
+// In these setups, node 1 cannot check its seed, node 0. It must neither admit that node nor seem ready.
 func TestOneSidedSetups(t *testing.T) {
 	nodeByProxy := func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Headers.Get("Sec-Websocket-Key") == "" { // only a handshake has it, like the headers of a proxy
@@ -360,6 +360,12 @@ func TestOneSidedSetups(t *testing.T) {
 			cfg.TokenFile, cfg.Unreachable = d.write("hub", "hub", "edge"), i == 1
 			if i == 1 {
 				cfg.TokenFile = d.write("edge", "edge")
+			}
+			return nil
+		},
+		"the seed of a node behind NAT is open": func(d directory, i int, cfg *mpreg.Config) []mpreg.ServerOption {
+			if i == 1 {
+				cfg.TokenFile, cfg.Unreachable = d.write("token", "member"), true
 			}
 			return nil
 		},
@@ -382,31 +388,13 @@ func TestOneSidedSetups(t *testing.T) {
 				cfg.Peers = []string{"ws://node-0"}
 				return apply(d, i, cfg)
 			})
-			testkit.Pass(5 * time.Second)
-			stop := keepCallingNeighbors(t, c.Nodes(), time.Second)
-			testkit.Pass(2 * time.Minute)
-			stop()
-			wantCluster(t, c, 0, 1)
+			testkit.Pass(time.Minute)
+			wantOutside(t, c, 1)
+			if c.Node(1).Server().Status().Ready {
+				t.Error("the node is ready, although it rejects its only seed")
+			}
 		})
 	}
-}
-
-// A node that cannot check its seed still requires that the seed has checked it.
-func TestUnreachableNodeRejectsOpenSeed(t *testing.T) {
-	inBubble(t, "token file", func(t *testing.T) {
-		d := newDirectory(t)
-		c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
-			if i == 1 {
-				cfg.TokenFile, cfg.Unreachable = d.write("token", "member"), true
-			}
-			return nil
-		})
-		testkit.Pass(time.Minute)
-		wantOutside(t, c, 1)
-		if c.Node(1).Server().Status().Ready {
-			t.Error("the node is ready, although it rejects its only seed")
-		}
-	})
 }
 
 // TestAddAuthentication follows the guide: the nodes restart one by one with a token file that also accepts nodes without
@@ -442,28 +430,22 @@ func TestAddAuthentication(t *testing.T) {
 	})
 }
 
-// TestStrictNodeChecksEveryDialedNode has a seed that only an exception would let in.
-func TestStrictNodeChecksEveryDialedNode(t *testing.T) {
-	for name, authenticate := range map[string]mpreg.Authenticator{
-		"anonymous":      mpreg.TokenHolder(mpreg.Identity{Node: true}, "anonymous"),
-		"knows no nodes": mpreg.TokenHolder(mpreg.Identity{Name: "user"}, "user"),
-	} {
-		for _, strict := range []bool{false, true} {
-			inBubble(t, fmt.Sprint(name, "/", strict), func(t *testing.T) {
-				c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
-					if i == 0 {
-						return nil
-					}
-					cfg.StrictSecurity = strict
-					return []mpreg.ServerOption{mpreg.WithAuthenticator(authenticate)}
-				})
-				testkit.Pass(15 * time.Second)
-				if strict {
-					wantOutside(t, c, 1)
-				} else {
-					wantCluster(t, c, 0, 1)
+func TestStrictNodeRejectsAnonymousSeed(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		inBubble(t, fmt.Sprint(strict), func(t *testing.T) {
+			c := newUnjoinedCluster(t, 2, func(i int, cfg *mpreg.Config) []mpreg.ServerOption {
+				if i == 0 {
+					return nil
 				}
+				cfg.StrictSecurity = strict
+				return []mpreg.ServerOption{mpreg.WithAuthenticator(mpreg.TokenHolder(mpreg.Identity{Node: true}, "anonymous"))}
 			})
-		}
+			testkit.Pass(15 * time.Second)
+			if strict {
+				wantOutside(t, c, 1)
+			} else {
+				wantCluster(t, c, 0, 1)
+			}
+		})
 	}
 }

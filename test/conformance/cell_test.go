@@ -49,6 +49,12 @@ func (c *cell) ownCluster(cfg mpreg.Config, opts ...mpreg.ServerOption) {
 	c.connect(c.endpoint(callerToken))
 }
 
+// authenticatingCluster is like ownCluster for a secured cluster whose authenticator replaces that of the access file.
+func (c *cell) authenticatingCluster(cfg mpreg.Config, authenticator mpreg.Authenticator) {
+	c.cluster = startCluster(c.T, c.path, settings{config: cfg, authenticator: authenticator})
+	c.connect(c.endpoint(callerToken))
+}
+
 // connect replaces the cell's connection.
 func (c *cell) connect(e endpoint) { c.send = c.caller.connect(c.T, e) }
 

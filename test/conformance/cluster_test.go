@@ -48,6 +48,9 @@ type settings struct {
 	options  []mpreg.ServerOption
 	pausable bool // see network.pause
 	ownTLS   bool // WithTLS and WithClientCAs replace the certificate files
+	noToken  bool // the node joins by its certificate
+
+	authenticator mpreg.Authenticator // replaces that of the access file
 }
 
 func startCluster(t *testing.T, p path, s settings) *cluster {
@@ -108,7 +111,13 @@ func (c *cluster) startNode(s settings, withFunctions bool) *node {
 	}
 	if c.profile == secured {
 		cfg.TLSCert, cfg.TLSKey, cfg.TLSCA = c.cert, c.key, c.ca.File
-		opts = append(c.accessFile.Options(testkit.Quiet), mpreg.WithToken(nodeToken))
+		opts = c.accessFile.Options(testkit.Quiet)
+		if s.authenticator != nil {
+			opts[0] = mpreg.WithAuthenticator(s.authenticator)
+		}
+		if !s.noToken {
+			opts = append(opts, mpreg.WithToken(nodeToken))
+		}
 	}
 	if s.ownTLS {
 		config := c.presenting(cfg.TLSCert, cfg.TLSKey)

@@ -92,6 +92,7 @@ func (n *node) crash() {
 type network struct {
 	net.Listener
 	refusesAccepts, refusesDials atomic.Bool
+	isFar                        atomic.Bool // new connections seem to come from another machine
 
 	pausable bool         // its connections lack the fast paths of TCP; set before it is used
 	paused   sync.RWMutex // locked during a pause
@@ -130,6 +131,9 @@ func (n *network) track(conn net.Conn, err error) (net.Conn, error) {
 	// The kernel would otherwise buffer megabytes of a stream before a slow caller stalls it.
 	_ = conn.(*net.TCPConn).SetWriteBuffer(128 << 10)
 	n.conns = append(n.conns, conn)
+	if n.isFar.Load() {
+		return farConn{conn}, nil
+	}
 	if n.pausable {
 		return pausableConn{conn, n}, nil
 	}
@@ -143,6 +147,10 @@ func (n *network) pause(d time.Duration) {
 	n.paused.Unlock()
 	testkit.Delay(d / 8)
 }
+
+type farConn struct{ net.Conn }
+
+func (farConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(198, 51, 100, 4), Port: 50000} }
 
 type pausableConn struct {
 	net.Conn

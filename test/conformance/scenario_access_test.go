@@ -46,7 +46,7 @@ func deniedInChain(c *cell) {
 }
 
 func fileAndEntryAuthorizer(c *cell) {
-	c.ownCluster(mpreg.Config{StrictSecurity: true}, mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+	c.ownCluster(mpreg.Config{}, mpreg.WithEntryAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
 		if strings.HasSuffix(strings.ToLower(inv.Function), "record") { // a gRPC method has a prefix
 			return errors.New("denied")
 		}
@@ -60,12 +60,12 @@ func fileAndEntryAuthorizer(c *cell) {
 }
 
 func authenticatorOutage(c *cell) {
-	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+	c.authenticatingCluster(mpreg.Config{}, func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
 		if cr.Token == "uncached" {
 			return mpreg.Identity{}, mpreg.Errorf(mpreg.Unavailable, "private-host is down")
 		}
 		return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
-	}))
+	})
 	c.connect(c.endpoint("uncached"))
 	got := c.do(call("add", 1, 2))
 	c.wantError(got, mpreg.Unavailable, no)
@@ -112,23 +112,34 @@ func unknownToken(c *cell) {
 	c.wantRuns(p, 0)
 }
 
+func otherMachine(c *cell) {
+	c.cluster = startCluster(c.T, c.path, settings{})
+	c.entry.network.isFar.Store(true)
+	c.connect(c.endpoint(""))
+	p := c.newProbe()
+	if got := c.do(call("record", p.key, nil)); got.Err == nil || !strings.Contains(got.Err.Message, "only its own machine") {
+		c.Errorf("got %v, want an error that names the rule", got)
+	}
+	c.wantRuns(p, 0)
+}
+
 // An invalidation gives the cell a cluster and a valid token, and calls use. The token becomes
 // invalid soon afterwards. use reports whether the token was accepted.
 type invalidation func(c *cell, cfg mpreg.Config, use func() bool)
 
 // authenticator replaces that of the access file, which checks the tokens of running calls only every 30 s.
-func authenticator(caller func() (mpreg.Identity, error)) mpreg.ServerOption {
-	return mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+func authenticator(caller func() (mpreg.Identity, error)) mpreg.Authenticator {
+	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.Token == callerToken {
 			return caller()
 		}
 		return mpreg.Identity{Name: c.Token, Node: c.Token == nodeToken, Worker: c.Token == workerToken}, nil
-	})
+	}
 }
 
 func revoke(c *cell, cfg mpreg.Config, use func() bool) {
 	var revoked atomic.Bool
-	c.ownCluster(cfg, authenticator(func() (mpreg.Identity, error) {
+	c.authenticatingCluster(cfg, authenticator(func() (mpreg.Identity, error) {
 		if revoked.Load() {
 			return mpreg.Identity{}, errors.New("revoked")
 		}
@@ -143,7 +154,7 @@ func revoke(c *cell, cfg mpreg.Config, use func() bool) {
 func expire(c *cell, cfg mpreg.Config, use func() bool) {
 	var expires atomic.Value
 	expires.Store(time.Time{})
-	c.ownCluster(cfg, authenticator(func() (mpreg.Identity, error) {
+	c.authenticatingCluster(cfg, authenticator(func() (mpreg.Identity, error) {
 		return mpreg.Identity{Name: callerToken, Expires: expires.Load().(time.Time)}, nil
 	}))
 	c.withTimeLimit(func(limit time.Duration) bool {
@@ -173,7 +184,7 @@ func rejectsCalls(invalidate invalidation) func(*cell) {
 func renewedToken(c *cell) {
 	var valid, accepted atomic.Value
 	valid.Store("first")
-	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+	c.authenticatingCluster(mpreg.Config{}, func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
 		switch cr.Token {
 		case nodeToken, workerToken:
 			return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
@@ -182,7 +193,7 @@ func renewedToken(c *cell) {
 			return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
 		}
 		return mpreg.Identity{}, errors.New("revoked")
-	}))
+	})
 	e := c.endpoint("")
 	e.renewToken = func() string { return valid.Load().(string) }
 	c.connect(e)
@@ -218,7 +229,7 @@ func renewedInGo(source tokenSource) func(*cell) {
 // renewWhileRunning keeps the first token valid, so the client has no reason to present the second on a new connection.
 func renewWhileRunning(c *cell, source tokenSource) {
 	var checksOfSecond atomic.Int64
-	c.ownCluster(mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
+	c.authenticatingCluster(mpreg.Config{}, func(_ context.Context, cr mpreg.Credentials) (mpreg.Identity, error) {
 		switch cr.Token {
 		case nodeToken, workerToken:
 			return mpreg.Identity{Name: cr.Token, Node: cr.Token == nodeToken, Worker: cr.Token == workerToken}, nil
@@ -226,7 +237,7 @@ func renewWhileRunning(c *cell, source tokenSource) {
 			checksOfSecond.Add(1)
 		}
 		return mpreg.Identity{Name: callerToken, Recheck: 10 * time.Millisecond}, nil
-	}))
+	})
 	e := c.endpoint("")
 	store := source(c, &e)
 	store("first")

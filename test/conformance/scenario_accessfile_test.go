@@ -71,7 +71,7 @@ func tenantAtPermittedReplica(c *cell) {
 
 func limitedNode(c *cell) {
 	// The provider dials the entry node, and knows it by its certificate. A token would take precedence.
-	c.cluster = startEntry(c.T, c.path, settings{options: []mpreg.ServerOption{mpreg.WithToken("")}})
+	c.cluster = startEntry(c.T, c.path, settings{noToken: true})
 	c.addProviderThatAllows(c.nameOf("block"))
 	c.connect(c.endpoint(callerToken))
 

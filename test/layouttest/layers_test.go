@@ -58,7 +58,7 @@ var mechanisms = []importRule{
 	{"plan", []string{"bulk", "codec", "rpcerr", "wire", "wire/cborext"}},
 	{"gofunc", []string{
 		"bulk", "cborhead", "codec", "hook/mirrorhook", "hook/protohook", "jsontext", "jsontext/packed", "marshaler",
-		"mirror", "nearest", "outgoing", "poison", "rpcerr", "traits", "typemap", "wire", "wire/cborext", "wire/chunk",
+		"mirror", "nearest", "outgoing", "poison", "rpcerr", "shellword", "traits", "typemap", "wire", "wire/cborext", "wire/chunk",
 	}},
 	{"mirror", []string{"codec", "hook/mirrorhook", "hook/protohook", "marshaler", "traits", "wire/cborext"}},
 	{"outgoing", []string{
@@ -95,6 +95,7 @@ var mechanisms = []importRule{
 	{"cborhead", nil},
 	{"bulk", []string{"poison"}},
 	{"nearest", nil},
+	{"shellword", nil},
 	{"redact", nil},
 	{"poison", nil},
 }

@@ -209,7 +209,9 @@ func TestOnlyTheClustersCAIdentifies(t *testing.T) {
 func TestDialedNodeNeedsTheClustersCA(t *testing.T) {
 	for _, name := range []string{"WithTLS, required", "mounted, optional"} {
 		s := newSite(t)
-		impostor := nodetest.Serve(t, mpreg.Config{}, mpreg.WithTLS(s.tlsOf(s.foreign, "storefront")), mpreg.WithToken("secret"), mpreg.WithLogger(testkit.Quiet))
+		foreign := s.tlsOf(s.foreign, "storefront")
+		foreign.ClientCAs = nil
+		impostor := nodetest.Serve(t, mpreg.Config{}, mpreg.WithTLS(foreign), mpreg.WithToken("secret"), mpreg.WithLogger(testkit.Quiet))
 		provider := s.start("billing", setups[name], mpreg.Config{Peers: []string{impostor.URL()}},
 			mpreg.WithClientCAs(s.ca.Trusted().RootCAs), mpreg.WithToken("secret"))
 		s.log.Await(t, "credentials of a dialed node rejected")

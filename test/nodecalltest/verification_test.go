@@ -57,10 +57,9 @@ func TestVerificationOfChains(t *testing.T) {
 		t.Errorf("without TLS: got %v, want unauthenticated", err)
 	}
 
-	// These nodes leave the verification to the host, as they always have.
 	for name, how := range map[string]setup{"own port with a CA file": {files: true}, "mounted without CAs": {mounted: true}} {
-		if _, err := s.start("billing", how, mpreg.Config{}).ClientFor(verifiedByHost(t, foreign)); err != nil {
-			t.Errorf("%s: %v", name, err)
+		if _, err := s.start("billing", how, mpreg.Config{}).ClientFor(verifiedByHost(t, foreign)); !errors.Is(err, mpreg.Unauthenticated) {
+			t.Errorf("%s: got %v, want unauthenticated", name, err)
 		}
 	}
 }

@@ -85,8 +85,7 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// TestJoining: only the holder of the right token joins as a node. A node with a token and
-// no authenticator asks other nodes for it, but not clients.
+// TestJoining: only the holder of the right token joins as a node.
 func TestJoining(t *testing.T) {
 	for _, guard := range []struct {
 		name   string
@@ -97,7 +96,7 @@ func TestJoining(t *testing.T) {
 		{"an authenticator", []mpreg.ServerOption{mpreg.WithAuthenticator(byName)}, mpreg.Unauthenticated, map[string]mpreg.Code{
 			"": mpreg.Unauthenticated, "eve": mpreg.Unauthenticated, "worker": mpreg.PermissionDenied, "node": 0,
 		}},
-		{"a token", []mpreg.ServerOption{mpreg.WithToken("node")}, 0, map[string]mpreg.Code{
+		{"a token", []mpreg.ServerOption{mpreg.WithToken("node")}, mpreg.Unauthenticated, map[string]mpreg.Code{
 			"": mpreg.Unauthenticated, "eve": mpreg.Unauthenticated, "node": 0,
 		}},
 		{"neither", nil, 0, map[string]mpreg.Code{"": 0, "eve": 0}},
@@ -126,20 +125,21 @@ func TestJoining(t *testing.T) {
 	}
 }
 
-// TestWorkerWithoutToken: a worker that has not shown the token of its node runs functions,
-// but can't speak for the callers of these.
+// TestWorkerWithoutToken: a worker that has not shown the token of its node registers nothing.
+// Once it has, it can also speak for the callers of its functions.
 func TestWorkerWithoutToken(t *testing.T) {
 	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithToken("node"))
-	w := testkit.RegisterWorker(t, s.URL(), `{"fun":"f"}`)
-	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
-	j := w.NextCall()
-	request := `{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"echo","args":[1]}]}`
-	w.Send(request)
+	w := testkit.DialWorker(t, s.URL(), websocket.Dialer{})
+	w.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"f"}]}}`)
 	if a := w.Rejection(); a.Error.Code != int(mpreg.Unauthenticated) {
 		t.Errorf("got %s, want unauthenticated", a.Text)
 	}
 	w.Send(`{"role":"auth","u":"2","token":"node"}`)
 	w.Receive()
+	w.Register(`{"fun":"f"}`)
+	result := testkit.Later(func() (string, error) { return mpreg.Call[string](t.Context(), s.Client(), "f") })
+	j := w.NextCall()
+	request := `{"role":"rpc","u":"1","on_behalf_of":"` + j.U + `","cmds":[{"name":"a","fun":"echo","args":[1]}]}`
 	if got := w.Results(request); got != `{"a":1}` {
 		t.Errorf("with the token: %s", got)
 	}
