@@ -40,13 +40,6 @@ func appendCBORFloat32(dst []byte, v reflect.Value) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, cborhead.Float32), math.Float32bits(f))
 }
 
-func appendCBORInt(dst []byte, n int64) []byte {
-	if n < 0 {
-		return cborhead.Append(dst, cborhead.NegInt, uint64(-1-n))
-	}
-	return cborhead.Append(dst, cborhead.Uint, uint64(n))
-}
-
 // appendCBORBig appends n as an integer if it fits, and otherwise as a bignum (RFC
 // 8949, section 3.4.3). Both forms write a negative n as -1-n.
 func appendCBORBig(dst []byte, n *big.Int) []byte {

@@ -118,28 +118,10 @@ func Size(length int) int {
 	return MaxSize
 }
 
-// Skip returns the index after the item at i, or [Malformed] if a head is invalid or data ends too early.
-func Skip(data []byte, i int) int {
-	for pending := uint64(1); pending > 0; pending-- {
-		major, n, next := Read(data, i)
-		if next < 0 {
-			return Malformed
-		}
-		hasLength := major == Bytes || major == Text || major == Array || major == Map
-		if hasLength && n > uint64(len(data)-next) {
-			return Malformed
-		}
-		i = next
-		switch major {
-		case Bytes, Text:
-			i += int(n)
-		case Array:
-			pending += n
-		case Map:
-			pending += 2 * n
-		case Tag:
-			pending++
-		}
+// AppendInt appends an integer in its shortest form.
+func AppendInt(dst []byte, n int64) []byte {
+	if n < 0 {
+		return Append(dst, NegInt, uint64(-1-n))
 	}
-	return i
+	return Append(dst, Uint, uint64(n))
 }

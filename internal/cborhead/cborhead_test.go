@@ -34,19 +34,3 @@ func TestMalformed(t *testing.T) {
 		t.Error("read at a negative index")
 	}
 }
-
-func TestSkip(t *testing.T) {
-	for _, item := range []string{
-		"\x01", "\x19\x01\x00", "\xfb\x3f\xf8\x00\x00\x00\x00\x00\x00", "\x42\x82\x82", "\x80",
-		"\xa2\x61a\x82\x01\xf6\x61b\xd9\x00\x04\x98\x02\x21\x18\x96",
-	} {
-		if got, want := Skip([]byte("\x00"+item+"\x01"), 1), 1+len(item); got != want {
-			t.Errorf("%x: got the end %d, want %d", item, got, want)
-		}
-		for length := range len(item) {
-			if got := Skip([]byte(item[:length]), 0); got != Malformed {
-				t.Errorf("%x: got the end %d, want Malformed", item[:length], got)
-			}
-		}
-	}
-}

@@ -142,13 +142,6 @@ func byteString(data []byte, i int) (content []byte, next int) {
 	return data[start:next:next], next
 }
 
-func appendInt(dst []byte, n int64) []byte {
-	if n < 0 {
-		return cborhead.Append(dst, cborhead.NegInt, uint64(^n))
-	}
-	return cborhead.Append(dst, cborhead.Uint, uint64(n))
-}
-
 func appendText(dst []byte, text string) []byte {
 	return append(cborhead.Append(dst, cborhead.Text, uint64(len(text))), text...)
 }

@@ -62,7 +62,7 @@ func appendNumber(dst []byte, tag uint64, element []byte) []byte {
 		}
 		return dst
 	case tag&typedSigned != 0:
-		return appendInt(dst, int64(n<<unused)>>unused)
+		return cborhead.AppendInt(dst, int64(n<<unused)>>unused)
 	}
 	return cborhead.Append(dst, cborhead.Uint, n)
 }

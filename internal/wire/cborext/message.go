@@ -93,7 +93,7 @@ func AppendMessageHead(dst []byte, name string, size int) []byte {
 // AppendEnumValue appends an enum value.
 func AppendEnumValue(dst []byte, name string, number int32) []byte {
 	dst = append(EnumValue.AppendTag(dst), cborhead.Array|2)
-	return appendInt(appendText(dst, name), int64(number))
+	return cborhead.AppendInt(appendText(dst, name), int64(number))
 }
 
 // ErrMessage reports that the content of one of these tags has the wrong form.

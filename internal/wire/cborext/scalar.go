@@ -93,7 +93,7 @@ func readInteger(data []byte, i int) (text string, next int) {
 // another number, it appends the text, which a decoder either reads exactly or rejects.
 func appendDecimal(dst []byte, text string) []byte {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return appendInt(dst, n)
+		return cborhead.AppendInt(dst, n)
 	}
 	if n, ok := new(big.Int).SetString(text, 10); ok {
 		tag := uint64(tagPosBignum)
