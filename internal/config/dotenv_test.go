@@ -76,7 +76,7 @@ func writeDotenv(t *testing.T, text string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	testkit.Must(t, os.WriteFile(dotEnv, []byte(text), 0o600))
-	t.Cleanup(func() { envWarnings.take() }) // or the node of a later test would log them
+	t.Cleanup(func() { envWarnings.Store(nil) }) // or the node of a later test would log them
 }
 
 func TestSecuritySettingInDoubtStopsTheNode(t *testing.T) {

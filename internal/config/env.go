@@ -12,7 +12,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/sethvargo/go-envconfig"
 
@@ -60,7 +60,7 @@ func FromEnv() (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	envWarnings.set(env.lint())
+	envWarnings.Store(new(env.lint()))
 	return cfg, nil
 }
 
@@ -98,26 +98,7 @@ func EnvVar(field string) string {
 
 // envWarnings holds the warnings of the last FromEnv until a node logs them with its own logger.
 // They cannot be a field of Config, where they would look like a setting.
-var envWarnings warningList
-
-type warningList struct {
-	mu   sync.Mutex
-	list []string
-}
-
-func (w *warningList) set(list []string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.list = list
-}
-
-func (w *warningList) take() []string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	list := w.list
-	w.list = nil
-	return list
-}
+var envWarnings atomic.Pointer[[]string]
 
 // environment combines the process environment with .env.
 type environment struct{ file *dotenv.File }
@@ -229,10 +210,8 @@ func knownVariables() []string {
 
 // unknown returns the variables that have mpreg's prefix but no meaning.
 func (e environment) unknown() []string {
-	values := maps.Clone(e.file.Values)
-	if values == nil {
-		values = make(map[string]string)
-	}
+	values := make(map[string]string)
+	maps.Copy(values, e.file.Values)
 	for _, entry := range os.Environ() {
 		name, value, _ := strings.Cut(entry, "=")
 		if runtime.GOOS == "windows" {

@@ -37,7 +37,7 @@ func TestStoredEnvFiles(t *testing.T) {
 			t.Chdir(t.TempDir())
 			testkit.Must(t, os.WriteFile(dotEnv, sample, 0o600))
 			got, err := FromEnv()
-			envWarnings.take() // or the node of a later test would log them
+			envWarnings.Store(nil) // or the node of a later test would log them
 			testkit.Must(t, err)
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
