@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/registry"
+	"github.com/mpreg/mpreg/internal/route"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -45,10 +46,10 @@ type entry struct {
 }
 
 // newEntry returns the entry for a departure. An offer without locs or resources has no shard to report, so it is
-// dropped, except in a restart, for which calls wait. Strings are copied; see cloneStrings.
+// dropped, except in a restart, for which calls wait. Strings are copied; see route.CloneLocs.
 func newEntry(d Departure, offers []wire.OfferKey, resources []string) *entry {
 	e := &entry{
-		Departure: d, resources: cloneStrings(resources), size: len(resources),
+		Departure: d, resources: route.CloneLocs(resources), size: len(resources),
 		offers: make(map[string]map[string][]string), locs: make(map[string]bool), retired: make(map[shard][]string),
 	}
 	for _, o := range offers {
@@ -58,7 +59,7 @@ func newEntry(d Departure, offers []wire.OfferKey, resources []string) *entry {
 		if e.offers[o.Name] == nil {
 			e.offers[strings.Clone(o.Name)] = make(map[string][]string)
 		}
-		locs := cloneStrings(o.Locs)
+		locs := route.CloneLocs(o.Locs)
 		e.offers[o.Name][setKey(locs)] = locs
 		e.size += 1 + len(locs)
 		for _, loc := range locs {
@@ -69,15 +70,6 @@ func newEntry(d Departure, offers []wire.OfferKey, resources []string) *entry {
 		e.locs[loc] = true
 	}
 	return e
-}
-
-// cloneStrings copies decoded strings, each of which would keep its whole catalog in memory.
-func cloneStrings(list []string) []string {
-	clone := slices.Clone(list)
-	for i, s := range clone {
-		clone[i] = strings.Clone(s)
-	}
-	return clone
 }
 
 // setKey returns a map key for a sorted set of locs.

@@ -64,7 +64,7 @@ func (h *history) add(d Departure, offers []wire.OfferKey, resources []string) {
 	if len(offers) == 0 {
 		return
 	}
-	resources = cloneStrings(resources)
+	resources = route.CloneLocs(resources)
 	for _, offer := range offers {
 		k := formerKey(offer.Locs, resources)
 		if old := h.find(offer.Name, k); old != nil {
@@ -73,7 +73,7 @@ func (h *history) add(d Departure, offers []wire.OfferKey, resources []string) {
 			}
 			h.remove(old)
 		}
-		h.insert(&formerOffer{Departure: d, function: strings.Clone(offer.Name), key: k, locs: cloneStrings(offer.Locs), resources: resources})
+		h.insert(&formerOffer{Departure: d, function: strings.Clone(offer.Name), key: k, locs: route.CloneLocs(offer.Locs), resources: resources})
 	}
 	if h.size > maxHistorySize {
 		h.shrink()

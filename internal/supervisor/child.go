@@ -141,7 +141,7 @@ func (c *child) drain(p *process.Process) {
 
 // finish records the end of the process.
 func (c *child) finish(token string, err error) {
-	c.exit = exit{pid: c.pid, at: time.Now(), err: err}
+	c.exit = exit{at: time.Now(), err: err}
 	c.env.listener.revoke(token)
 	c.connections.close()
 	close(c.done)
@@ -234,7 +234,6 @@ func (c *child) log(level slog.Level, message string, attrs ...any) {
 
 // exit is the end of a process.
 type exit struct {
-	pid int
 	at  time.Time
 	err error // nil for exit status 0
 }
