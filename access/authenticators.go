@@ -48,9 +48,9 @@ func JWT(issuedBy, audience, keys string, identity func(claims map[string]any) (
 
 // Certificate returns an authenticator that grants identity to callers with a verified client
 // certificate that matches name. name is a DNS name pattern such as *.example.com, a common
-// name such as CN=billing, or a URI such as spiffe://example.org/billing. The node must request
-// client certificates, for example by setting [mpreg.TLSFiles.ClientCA], unless the request comes
-// through [mpreg.Server.ClientFor].
+// name such as CN=billing, or a URI such as spiffe://example.org/billing. Only the client CAs that the node
+// was given count, such as [mpreg.TLSFiles.ClientCA], also for a request that comes through
+// [mpreg.Server.ClientFor].
 func Certificate(name string, identity mpreg.Identity) mpreg.Authenticator {
 	return func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
 		if c.TLS == nil || len(c.TLS.VerifiedChains) == 0 {
