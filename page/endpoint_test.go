@@ -45,6 +45,20 @@ func postSample(t *testing.T, s *mpreg.Server, token string, body io.Reader) *ht
 	return response
 }
 
+func TestProblemsEndpointOfOpenNodeRejectsOtherMachines(t *testing.T) {
+	s := nodetest.NewServer(t, mpreg.Config{})
+	page.Add(s)
+	nodetest.Run(t, s)
+	for addr, want := range map[string]int{"127.0.0.1:1": http.StatusOK, "10.0.0.2:1": http.StatusForbidden} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://127.0.0.1/page/problems", zipped(t, deadNode))
+		r.RemoteAddr = addr
+		response := httptest.NewRecorder()
+		if s.HTTP().ServeHTTP(response, r); response.Code != want {
+			t.Errorf("from %s: got status %d, want %d", addr, response.Code, want)
+		}
+	}
+}
+
 func TestProblemsEndpoint(t *testing.T) {
 	s := nodetest.NewServer(t, mpreg.Config{},
 		mpreg.WithAuthenticator(mpreg.AnyOf(mpreg.TokenHolder(mpreg.Identity{Name: "staff"}, "secret"), mpreg.TokenHolder(mpreg.Identity{Name: "guest"}, "guest"))),

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -60,7 +61,7 @@ func (d *diagnoser) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // authorize lets only those use the node's memory who can have a sample, which starts with the list of members. Server.Handle
 // would require a permission that tokens for the UI lack.
 func (d *diagnoser) authorize(r *http.Request) error {
-	client, err := d.server.ClientFor(r)
+	client, err := d.server.ClientFor(r.WithContext(context.WithValue(r.Context(), hook.ExtensionKey{}, true)))
 	if err != nil {
 		return err
 	}

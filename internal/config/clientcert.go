@@ -32,6 +32,11 @@ func (o *ServerOptions) verifiesClientCerts() bool {
 // CertificateSuffices reports whether a verified certificate can identify a caller or a node that has no token.
 func (o *ServerOptions) CertificateSuffices() bool { return o.RequireClientCert || o.ClientCAs != nil }
 
+// JudgesCertificates reports whether the node has CAs for client certificates, or requests them for its own code.
+func (o *ServerOptions) JudgesCertificates() bool {
+	return o.CertificateSuffices() || o.staticConfig().ClientAuth != tls.NoClientCert
+}
+
 // LacksRequiredCert reports whether a peer must be rejected for its lack of a client certificate. state is nil for a
 // connection without TLS.
 func (o *ServerOptions) LacksRequiredCert(state *tls.ConnectionState) bool {
@@ -44,14 +49,14 @@ func (o *ServerOptions) LacksRequiredCert(state *tls.ConnectionState) bool {
 	return false
 }
 
-// VerifyClient returns a copy of state as it would be if the peer had dialed the node's own port. What another server or a
-// dialer has verified does not count, because they may trust other CAs too, even public ones. A certificate that the node
-// would not request or accept is removed, so that no authenticator can rely on it.
+// VerifyClient returns a copy of state as it would be if the peer had dialed the node's own port. Another server's
+// verification is not enough, because it may trust other CAs too, even public ones. A certificate that the node would not
+// request or accept is removed, so that no authenticator can rely on it. Any chains in state must be verified for clients.
 func (o *ServerOptions) VerifyClient(state *tls.ConnectionState, log *slog.Logger) *tls.ConnectionState {
 	own := *state
 	own.PeerCertificates, own.VerifiedChains = nil, nil
 	chain, listener := state.PeerCertificates, o.HandshakeTLS(log)
-	if len(chain) == 0 || listener.ClientAuth == tls.NoClientCert && o.ClientCAs == nil {
+	if len(chain) == 0 || !o.JudgesCertificates() {
 		return &own
 	}
 	accepted := own
@@ -59,9 +64,9 @@ func (o *ServerOptions) VerifyClient(state *tls.ConnectionState, log *slog.Logge
 	var err error
 	switch {
 	case o.ClientCAs != nil:
-		accepted.VerifiedChains, err = verifyChain(chain, o.ClientCAs)
+		accepted.VerifiedChains, err = verifyChain(state, o.ClientCAs)
 	case listener.ClientAuth >= tls.VerifyClientCertIfGiven:
-		accepted.VerifiedChains, err = verifyChain(chain, listener.ClientCAs)
+		accepted.VerifiedChains, err = verifyChain(state, listener.ClientCAs)
 	}
 	if err == nil && listener.ClientAuth != tls.NoClientCert { // otherwise the callbacks are only for dialing
 		err = runCallbacks(listener, &accepted)
@@ -72,12 +77,19 @@ func (o *ServerOptions) VerifyClient(state *tls.ConnectionState, log *slog.Logge
 	return &accepted
 }
 
-func verifyChain(chain []*x509.Certificate, cas *x509.CertPool) ([][]*x509.Certificate, error) {
+// verifyChain returns the chains from the peer's certificate to one of cas.
+func verifyChain(state *tls.ConnectionState, cas *x509.CertPool) ([][]*x509.Certificate, error) {
 	o := x509.VerifyOptions{Roots: cas, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, certificate := range chain[1:] {
+	// This runs for each request. If the server's root is one of cas, no signature needs to be checked again.
+	for _, chain := range state.VerifiedChains {
+		if _, err := chain[len(chain)-1].Verify(o); err == nil {
+			return [][]*x509.Certificate{chain}, nil
+		}
+	}
+	for _, certificate := range state.PeerCertificates[1:] {
 		o.Intermediates.AddCert(certificate)
 	}
-	return chain[0].Verify(o)
+	return state.PeerCertificates[0].Verify(o)
 }
 
 // runCallbacks asks the application's code in c about a peer, as a handshake does.

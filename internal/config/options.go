@@ -26,6 +26,7 @@ type CommonOptions struct {
 
 	RequireClientCert bool   // reject callers without a certificate
 	TLSServerName     string // see mpreg.WithTLSServerName
+	InMemory          bool   // see [hook.InMemory]
 
 	tls       tlsSource                  // nil if there is none
 	token     *string                    // nil if there is none; fmt does not follow the pointer

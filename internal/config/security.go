@@ -24,11 +24,11 @@ func (o *ServerOptions) checkSecurity(c *Config) error {
 		problems = append(problems, o.ignoredVariables(c, env)...)
 
 		// The variable applies even if c does not come from the environment, which is a mistake that it must catch.
-		strict, err := env.isStrict()
+		asked, err := env.only("StrictSecurity")
 		if err != nil {
 			return err
 		}
-		c.StrictSecurity = c.StrictSecurity || strict
+		c.StrictSecurity = c.StrictSecurity || asked.StrictSecurity
 	}
 	switch {
 	case len(problems) > 0:
@@ -43,6 +43,11 @@ func (o *ServerOptions) checkSecurity(c *Config) error {
 // AuthenticatesCallers reports whether a caller needs a token or a verified certificate.
 func (o *ServerOptions) AuthenticatesCallers() bool {
 	return o.requiresToken() || o.verifiesClientCerts()
+}
+
+// ServesOnlyOwnMachine reports whether the node rejects other machines for its lack of authentication.
+func (o *ServerOptions) ServesOnlyOwnMachine(c *Config) bool {
+	return !c.Insecure && !o.AuthenticatesCallers()
 }
 
 func (o *ServerOptions) requiresToken() bool { return o.Authenticate != nil || o.HasToken() }
@@ -85,12 +90,7 @@ func (o *ServerOptions) unusedTLSSettings(c *Config) (problems []error) {
 		report("has ClientCAs, but requests no client certificate", "set ClientAuth to tls.RequireAndVerifyClientCert")
 	}
 	setting = "WithClientCAs"
-	hostRequestsCerts := o.Mounted || o.Listener != nil && o.tls == nil // as far as the node can tell
-	switch {
-	case o.ClientCAs == nil:
-	case !hostRequestsCerts && o.HandshakeTLS(slog.Default()).ClientAuth == tls.NoClientCert:
-		report("is set, but the node requests no client certificate", "pass WithTLS a tls.Config with ClientAuth")
-	case o.Authenticate == nil && !o.RequireClientCert:
+	if o.ClientCAs != nil && o.Authenticate == nil && !o.RequireClientCert {
 		report("is set, but nothing checks the certificates", "add an access file or an authenticator")
 	}
 	return problems
@@ -99,7 +99,6 @@ func (o *ServerOptions) unusedTLSSettings(c *Config) (problems []error) {
 // ignoredVariables describes the variables that ask for a protection which the node lacks, including misspelled ones.
 // A program may provide the protection in another way, for example with a file that a flag names.
 func (o *ServerOptions) ignoredVariables(c *Config, env environment) (problems []error) {
-	unknown := env.unknown()
 	check := func(variable string, inEffect bool, problem, fix string) {
 		if inEffect {
 			return
@@ -109,11 +108,10 @@ func (o *ServerOptions) ignoredVariables(c *Config, env environment) (problems [
 		} else if value, _ := env.Lookup(variable); value != "" {
 			problems = append(problems, fmt.Errorf("%s %s; %s, or unset the variable", variable, problem, fix))
 		}
-		for _, name := range unknown {
-			if value, _ := env.Lookup(name); value != "" && nearest.IsTypo(name, []string{variable}) {
-				problems = append(problems, fmt.Errorf("unknown environment variable %s; rename it to %s, or unset it", name, variable))
-			}
-		}
+		problems = append(problems, env.misspellings(variable)...)
+	}
+	if !c.StrictSecurity && !o.AuthenticatesCallers() {
+		problems = env.misspellings(EnvVar("StrictSecurity"))
 	}
 	const ignored = "is ignored by this program, so "
 	const readEnv = "pass the result of mpreg.ConfigFromEnv to NewServer"
@@ -132,14 +130,31 @@ func (o *ServerOptions) ignoredVariables(c *Config, env environment) (problems [
 	return problems
 }
 
-// ignoresClientToken reports whether MPREG_TOKEN is set for a node without authentication. That is no error, because
-// the variable may be meant for a client in the same process or shell.
-func (o *ServerOptions) ignoresClientToken() bool {
-	if o.IgnoreEnvironment || o.AuthenticatesCallers() {
-		return false
+// misspellings describes the unknown variables that are probably meant as the given one.
+func (e environment) misspellings(variable string) (problems []error) {
+	for _, name := range e.unknown() {
+		if value, _ := e.Lookup(name); value != "" && nearest.Name(name, knownVariables()) == variable {
+			problems = append(problems, fmt.Errorf("unknown environment variable %s; rename it to %s, or unset it", name, variable))
+		}
 	}
-	token, _ := readEnvironmentIfPossible().Lookup(envPrefix + "TOKEN")
-	return token != ""
+	return problems
+}
+
+// lintOpenNode warns of variables that do not change whom a node without authentication serves. They are no errors,
+// because they may be meant for a client or another node in the same process or shell.
+func (o *ServerOptions) lintOpenNode(c *Config) (warnings []string) {
+	if o.IgnoreEnvironment || o.AuthenticatesCallers() {
+		return nil
+	}
+	env := readEnvironmentIfPossible()
+	if token, _ := env.Lookup(envPrefix + "TOKEN"); token != "" {
+		warnings = append(warnings, "MPREG_TOKEN only applies to clients, so this node requires no token; "+
+			"to require one, name a token file in MPREG_TOKEN_FILE or Config.TokenFile")
+	}
+	if asked, _ := env.only("Insecure"); asked.Insecure && !c.Insecure {
+		warnings = append(warnings, "MPREG_INSECURE is ignored by this program; pass the result of mpreg.ConfigFromEnv to NewServer, or set Config.Insecure")
+	}
+	return warnings
 }
 
 // readEnvironmentIfPossible is [readEnvironment] for a program that may not use .env at all, and so must not
@@ -153,16 +168,15 @@ func readEnvironmentIfPossible() environment {
 	return environment{new(dotenv.File)}
 }
 
-// isStrict returns the value of MPREG_STRICT_SECURITY, without parsing any other variable.
-func (e environment) isStrict() (bool, error) {
-	name := EnvVar("StrictSecurity")
+// only returns the configuration that the variable of one field gives, without parsing any other variable.
+func (e environment) only(field string) (Config, error) {
+	name := EnvVar(field)
 	if err := e.checkVariable(name, dotenv.Required); err != nil {
-		return false, err
+		return Config{}, err
 	}
 	value, ok := e.Lookup(name)
 	if !ok {
-		return false, nil
+		return Config{}, nil
 	}
-	c, err := configFrom(envconfig.MapLookuper(map[string]string{name: value}))
-	return c.StrictSecurity, err
+	return configFrom(envconfig.MapLookuper(map[string]string{name: value}))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/engine/job"
 	"github.com/mpreg/mpreg/internal/logging"
+	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/session"
@@ -34,8 +35,9 @@ func (h *Handler) SenderOf(r *http.Request) (*Sender, *rpcerr.Error) {
 	if !ok || !caller.MatchesRequest(r) {
 		var rejection *rpcerr.Error
 		entrance := session.HostHandler
-		if r.Proto == "" { // no HTTP server has received r: mpreggrpc.Gateway has made it up
-			entrance = session.Gateway
+		fromGateway := r.Proto == "" && r.Host == "localhost" // no HTTP server has received r: mpreggrpc has made it up
+		if fromGateway || r.Context().Value(hook.ExtensionKey{}) != nil {
+			entrance = session.Extension
 		}
 		caller, _, rejection = h.sessions.Authenticate(r, entrance)
 		if rejection != nil {

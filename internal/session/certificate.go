@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"net/http"
+
+	"github.com/mpreg/mpreg/internal/hook"
 )
 
 // hasVerifiedCertificate reports whether the peer has presented a certificate from a trusted CA. state may be nil.
@@ -21,9 +23,10 @@ func (m *Manager) OnOwnPort(ctx context.Context) context.Context {
 }
 
 // withOwnVerification returns r, or a copy in which the node's verification of the client certificate replaces that of the
-// server that accepted the connection; see [config.ServerOptions.VerifyClient].
+// server that accepted the connection; see [config.ServerOptions.VerifyClient]. A node without CAs leaves that to
+// [Manager.logIn].
 func (m *Manager) withOwnVerification(r *http.Request) *http.Request {
-	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 && len(r.TLS.VerifiedChains) == 0 {
+	if r.TLS == nil || !m.node.Options.JudgesCertificates() {
 		return r
 	}
 	if m.node.Options.ClientCAs == nil && r.Context().Value(ownPortKey{m}) != nil {
@@ -32,4 +35,20 @@ func (m *Manager) withOwnVerification(r *http.Request) *http.Request {
 	copied := *r
 	copied.TLS = m.node.Options.VerifyClient(r.TLS, m.node.Log)
 	return &copied
+}
+
+// logIn calls the authenticator. On a node without CAs, a certificate that only the application's server has verified
+// identifies nobody, so the identity comes from a call without it. But the application's authenticator may use certificates
+// to turn callers away, as for a revoked device, so it must also accept the caller with that certificate.
+func (m *Manager) logIn(ctx context.Context, c hook.Credentials) (hook.Identity, hook.Login, error) {
+	o := &m.node.Options
+	if hasVerifiedCertificate(c.TLS) && !o.JudgesCertificates() {
+		if !o.AuthenticatesByAccessFile() {
+			if _, _, err := o.LogIn(ctx, c); err != nil {
+				return hook.Identity{}, nil, err
+			}
+		}
+		c.TLS = o.VerifyClient(c.TLS, m.node.Log)
+	}
+	return o.LogIn(ctx, c)
 }

@@ -18,13 +18,13 @@ import (
 
 // servesOnlyOwnMachine reports whether a peer must be on the node's machine.
 func (m *Manager) servesOnlyOwnMachine() bool {
-	return !m.node.Config.Insecure && !m.node.Options.AuthenticatesCallers()
+	return m.node.Options.ServesOnlyOwnMachine(&m.node.Config)
 }
 
 // rejectRemote logs that the peer at addr is not served, notifies observers, and returns the rejection.
 func (m *Manager) rejectRemote(ctx context.Context, addr, sign string) *rpcerr.Error {
 	rejection := remoteError(sign)
-	m.node.WarnThrottled(m.node.Log, addr, "caller on another machine rejected (logged at most once an hour per host)",
+	m.node.WarnThrottled(m.node.Log, addr, "caller rejected because it may be on another machine (logged at most once an hour per host)",
 		"peer", addr, "err", rejection.Message)
 	m.node.ReportRejection(ctx, hook.Event{Peer: addr}, "", rejection)
 	return rejection
@@ -32,8 +32,8 @@ func (m *Manager) rejectRemote(ctx context.Context, addr, sign string) *rpcerr.E
 
 // remoteError puts the remedy before the sign, because Go clients show only the first 200 bytes of a failed handshake.
 func remoteError(sign string) *rpcerr.Error {
-	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "a node without authentication serves only its own machine; "+
-		"set MPREG_TOKEN_FILE, or MPREG_INSECURE=true (Config.Insecure) to serve anyone; %s", sign)
+	return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo, "a node without authentication serves only its own machine, at localhost; "+
+		"start it with MPREG_TOKEN_FILE, or with MPREG_INSECURE=true (Config.Insecure); %s", sign)
 }
 
 // httptestAddr is the address that httptest.NewRequest makes up. It is reserved for documentation, so no real peer has it.

@@ -72,7 +72,7 @@ func TestClaimedLoopbackAddressDoesNotCount(t *testing.T) {
 }
 
 func TestWhichEntranceServesOtherMachines(t *testing.T) {
-	for entrance, open := range map[Entrance]bool{OwnRoute: false, Gateway: false, HostHandler: true} {
+	for entrance, open := range map[Entrance]bool{OwnRoute: false, Extension: false, HostHandler: true} {
 		for _, insecure := range []bool{false, true} {
 			m := newTestManager()
 			m.node.Config.Insecure = insecure

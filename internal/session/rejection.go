@@ -44,7 +44,7 @@ func (m *Manager) missingToken(ctx context.Context, c *hook.Credentials, certifi
 		message = cause + ", and there is no token; " + message
 	case o.ClientCAs != nil && !hasVerifiedCertificate(c.TLS) && o.AuthenticatesByAccessFile():
 		message = "there is no token, and no certificate from a CA that the node trusts; " + message
-	case o.AuthenticatesByAccessFile() && c.TLS != nil && !o.CertificateSuffices():
+	case hasVerifiedCertificate(c.TLS) && !o.CertificateSuffices():
 		message = "a certificate can replace the token only if the node has MPREG_TLS_CLIENT_CA or mpreg.WithClientCAs; " + message
 	}
 	return rpcerr.New(rpcerr.Unauthenticated, rpcerr.ExecutedNo, "authentication required: %s", message)

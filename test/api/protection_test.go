@@ -27,8 +27,9 @@ func TestProtectionNotInEffect(t *testing.T) {
 	settings["WithTLS with unused CAs"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithTLS(&tls.Config{
 		Certificates: []tls.Certificate{ca.Sign(x509.Certificate{})}, ClientCAs: ca.Trusted().RootCAs,
 	})}}
-	settings["MPREG_TLS_CLIENTCA"] = protectiveSetting{variable: "MPREG_TLS_CLIENTCA"}
-	settings["MPREG_TOKEN_PATH"] = protectiveSetting{variable: "MPREG_TOKEN_PATH"}
+	for _, unknown := range []string{"MPREG_TLS_CLIENTCA", "MPREG_TOKEN_PATH", "MPREG_ACCESS_FILE", "MPREG_STRICT", "MPREG_PEER"} {
+		settings[unknown] = protectiveSetting{variable: unknown}
+	}
 	settings["ws mount"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithMount("ws://localhost")}}
 	settings["wss mount"] = protectiveSetting{options: []mpreg.ServerOption{mpreg.WithMount("wss://localhost")}}
 	settings["access rules"] = protectiveSetting{options: settings["access file"].options[1:]}
@@ -48,16 +49,18 @@ func TestProtectionNotInEffect(t *testing.T) {
 		"MPREG_TLS_CLIENTCA, WithToken":                 "rename it to MPREG_TLS_CLIENT_CA",
 		"WithAuthorizer, lenient WithAuthorizer":        "pass one authorizer that makes both checks",
 		"MPREG_TOKEN_FILE":                              "MPREG_TOKEN_FILE is ignored",
+		"MPREG_ACCESS_FILE, WithToken":                  "rename it to MPREG_ACCESS",
+		"MPREG_STRICT":                                  "rename it to MPREG_STRICT_SECURITY",
 		"TLS callback, TokenFromFile":                   "WithTLS has GetConfigForClient",
 		"MPREG_TLS_CA":                                  "MPREG_TLS_CA is ignored",
 		"WithTLS with unused CAs":                       "WithTLS has ClientCAs",
 		"WithTLS, ws mount":                             "mounted at a ws:// URL",
 
 		// The manual describes these setups.
-		"mutual WithTLS":              "",
-		"mutual WithTLS, wss mount":   "",
-		"MPREG_TOKEN_FILE, WithToken": "",
-		"MPREG_TOKEN_PATH":            "",
+		"mutual WithTLS":                                        "",
+		"mutual WithTLS, wss mount":                             "",
+		"MPREG_TOKEN_FILE, WithToken":                           "",
+		"MPREG_TOKEN_PATH, MPREG_STRICT, MPREG_PEER, WithToken": "",
 		"Config.TLSClientCA, Config.TokenFile, MPREG_TOKEN_FILE, MPREG_TLS_CERT, MPREG_TLS_CLIENT_CA":    "",
 		"WithToken, WithAuthenticator, WithAuthorizer, WithEntryAuthorizer, lenient WithDrainAuthorizer": "",
 		"Config.TokenFile, access file, MPREG_ACCESS, WithEntryAuthorizer, WithAuthorizer":               "",
@@ -128,9 +131,12 @@ func TestNodeFollowsItsTokenFunc(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithTokenFunc(get)}
 		}))
-		following, stale := c.Client(mpreg.WithTokenFunc(get)), c.Client(mpreg.WithToken("first"))
+		following, stale := c.Client(mpreg.WithTokenFunc(get), mpreg.WithTLS(new(tls.Config))), c.Client(mpreg.WithToken("first"))
 		_, err := stale.Call(t.Context(), "echo", 1)
 		testkit.Must(t, err)
+		c.Node(1).Server().MustRegister("long", func() { time.Sleep(100 * time.Second) })
+		c.WaitConverged()
+		long := testkit.Later(func() (mpreg.Value, error) { return c.Node(0).Server().Client().Call(t.Context(), "long") })
 		for i := range 1200 {
 			if i == 295 { // just before the open connections are checked
 				current.Store("second")
@@ -141,6 +147,7 @@ func TestNodeFollowsItsTokenFunc(t *testing.T) {
 			}
 			testkit.Pass(100 * time.Millisecond)
 		}
+		testkit.Must(t, (<-long).Err)
 		_, err = stale.Call(t.Context(), "echo", 1)
 		testkit.WantError(t, "a call with the replaced token", err, mpreg.Unauthenticated, mpreg.ExecutedNo)
 	})

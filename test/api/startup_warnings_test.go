@@ -32,6 +32,16 @@ func TestWarningAboutClientToken(t *testing.T) {
 	}
 }
 
+func TestWarningAboutIgnoredInsecure(t *testing.T) {
+	t.Setenv("MPREG_INSECURE", "true")
+	for _, insecure := range []bool{false, true} {
+		got := strings.Join(warnings(t, mpreg.Config{Insecure: insecure}), "\n")
+		if strings.Contains(got, "MPREG_INSECURE is ignored") == insecure {
+			t.Errorf("with Insecure %t, got the log %q", insecure, got)
+		}
+	}
+}
+
 func TestWarningAboutHiddenProbe(t *testing.T) {
 	for name, test := range map[string]struct {
 		beforeServe, afterServe []string

@@ -1,8 +1,10 @@
 package mpreg_test
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -69,4 +71,43 @@ func TestUnverifiedCertificateIsNoCredential(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A node has no CAs, and its authenticator reads the certificates that the application's server has verified.
+func TestHostCertificateOnlyRestricts(t *testing.T) {
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithAuthenticator(func(_ context.Context, c mpreg.Credentials) (mpreg.Identity, error) {
+		switch {
+		case len(c.TLS.VerifiedChains) == 0:
+			return mpreg.Identity{Name: c.Token}, nil
+		case c.TLS.VerifiedChains[0][0].DNSNames[0] == "revoked":
+			return mpreg.Identity{}, errors.New("revoked device")
+		}
+		return mpreg.Identity{Name: "admin"}, nil
+	}))
+	s.MustRegister("caller", func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name })
+	for _, c := range []struct{ device, token, want string }{{"laptop", "ann", "ann"}, {"revoked", "ann", ""}, {"laptop", "", ""}} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/", http.NoBody)
+		r.Header = config.AuthHeader(c.token)
+		r.TLS.PeerCertificates = []*x509.Certificate{{DNSNames: []string{c.device}}}
+		r.TLS.VerifiedChains = [][]*x509.Certificate{r.TLS.PeerCertificates}
+		client, err := s.ClientFor(r)
+		if c.want == "" {
+			testkit.WantError(t, c.device, err, mpreg.Unauthenticated, mpreg.ExecutedNo)
+			continue
+		}
+		testkit.Must(t, err)
+		if got, err := mpreg.Call[string](t.Context(), client, "caller"); got != c.want {
+			t.Errorf("%+v: the caller is %q, %v", c, got, err)
+		}
+	}
+}
+
+// WithClientCAs also serves a node whose own port has no TLS, because its handlers and its gateway may have.
+func TestClientCAsForHandlersOnly(t *testing.T) {
+	ca := testkit.NewCA(t)
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithClientCAs(ca.Trusted().RootCAs),
+		mpreg.WithAuthenticator(access.Certificate("ann.example.com", mpreg.Identity{Name: "ann"})))
+	r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "https://localhost/", http.NoBody)
+	r.TLS.PeerCertificates = []*x509.Certificate{ca.Sign(x509.Certificate{DNSNames: []string{"ann.example.com"}}).Leaf}
+	clientFor(t, s, r)
 }

@@ -165,13 +165,19 @@ func TestAcceptedHandlerFinishesItsCalls(t *testing.T) {
 func TestMountedNodeAdvertisesDialableURLs(t *testing.T) {
 	for _, host := range []string{":8080", "0.0.0.0:8080", "[::]:8080"} {
 		var log testkit.Journal
-		s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithMount("ws://"+host+"/rpc"), mpreg.WithLogger(log.Logger()))
+		s := nodetest.Serve(t, mpreg.Config{Insecure: true}, mpreg.WithMount("ws://"+host+"/rpc"), mpreg.WithLogger(log.Logger()))
 		for _, text := range append(s.Members()[0].URLs, s.URL()) {
 			u, err := url.Parse(text)
 			testkit.Must(t, err)
 			if at, err := netip.ParseAddrPort(u.Host); err != nil || at.Addr().IsUnspecified() || at.Port() != 8080 || u.Path != "/rpc" {
 				t.Errorf("a node that is mounted at %s advertises %s", host, text)
 			}
+		}
+		log.Await(t, "node is exposed to the network")
+
+		s = nodetest.Serve(t, mpreg.Config{}, mpreg.WithMount("ws://"+host+"/rpc"), mpreg.WithLogger(log.Logger()))
+		if got := s.Members()[0].URLs; len(got) != 1 || got[0] != "ws://127.0.0.1:8080/rpc" {
+			t.Errorf("a node that serves only its own machine advertises %q", got)
 		}
 		log.Await(t, "so it rejects other machines")
 	}

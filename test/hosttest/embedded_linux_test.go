@@ -76,7 +76,7 @@ func runEmbedded(text string, in io.Reader, out io.Writer) error {
 	if e.Rate > 0 {
 		listener = slow
 	}
-	s, err := mpreg.NewServer(mpreg.Config{Name: e.Name, Peers: e.Peers}, mpreg.WithListener(listener), mpreg.WithLogger(debugLog()))
+	s, err := mpreg.NewServer(mpreg.Config{Name: e.Name, Peers: e.Peers, Insecure: true}, mpreg.WithListener(listener), mpreg.WithLogger(debugLog()))
 	if err != nil {
 		return err
 	}

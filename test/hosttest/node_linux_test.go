@@ -36,7 +36,7 @@ func (h *host) serve(resources string, args ...string) *node {
 		resources = "," + resources
 	}
 	args = append([]string{
-		"serve", "--name", h.name, "--host", h.address, "--port", port, "--resources", h.name + resources,
+		"serve", "--insecure", "--name", h.name, "--host", h.address, "--port", port, "--resources", h.name + resources,
 	}, args...)
 	n := &node{host: h, process: launch(h.t, "node "+h.name, h.command(h.t.Context(), binary(h.t), args...))}
 	if url := n.process.line(); !strings.HasPrefix(url, "ws://") {

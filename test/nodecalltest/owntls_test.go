@@ -241,7 +241,6 @@ func TestClientCAsWithoutEffect(t *testing.T) {
 	testkit.Must(t, err)
 	for want, opt := range map[string]mpreg.ServerOption{
 		"both by WithClientCAs and by a file": files,
-		"requests no client certificate":      mpreg.WithLogger(testkit.Quiet),
 		"nothing checks the certificates":     mpreg.WithTLS(requesting),
 	} {
 		_, err := mpreg.NewServer(mpreg.Config{StrictSecurity: true}, opt, mpreg.WithClientCAs(s.ca.Trusted().RootCAs))

@@ -79,7 +79,7 @@ export class Link {
   /** Connects and authenticates, or throws an MpregError. */
   static async open(url: string, target: Target, config: Config, signal: AbortSignal, { lookup, mobility }: OpenOptions = {}): Promise<Link> {
     if (target.token && target.exposed.includes(url)) {
-      throw notExecuted(codes.invalidRequest, "the client has TLS settings, but this URL would send its token unencrypted; use wss://");
+      throw notExecuted(codes.invalidRequest, "this URL would send the token unencrypted; use wss://, or remove the TLS settings");
     }
     const start = performance.now();
     const protocols = config.cbor ? ["mpreg.cbor", "mpreg"] : ["mpreg"];

@@ -95,7 +95,7 @@ function explain(error: unknown): string {
   if (errors.length > 0) return explain(errors[0]); // one for each address of the host
   if (/SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)/.test(String(code))) return `${message}; to trust a private CA, set MPREG_TLS_CA or the tls option`;
   if (/(response:|status) 401$/.test(message)) return `${message}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY or the tls option`;
-  if (/(response:|status) 403$/.test(message)) return `${message}; a node without authentication serves only its own machine, so give it a token`;
+  if (/(response:|status) 403$/.test(message)) return `${message}; if the node has no authentication, it serves only its own machine; see its log`;
   if (/(response:|status) (200|426)$/.test(message)) return `${message}; check the URL's path, and that any proxy forwards the headers Upgrade and Connection`;
   return message.trim() || "the WebSocket handshake failed";
 }

@@ -80,7 +80,7 @@ class Dialer:
         if settings.ssl and not uri.secure:
             raise not_executed(INVALID_ARGUMENT, "ssl= requires a wss:// URL")
         if credential and settings.tls_files != TLSFiles() and not uri.secure and not _is_local(uri.host):
-            message = "the client has TLS settings, but this URL would send its token unencrypted; use wss://"
+            message = "this URL would send the token unencrypted; use wss://, or remove the TLS settings"
             raise not_executed(INVALID_ARGUMENT, message)
         subprotocols = [CBOR_SUBPROTOCOL, "mpreg"] if cbor_available() else ["mpreg"]
         if handler is None or condition:  # a worker moves only when its node stops

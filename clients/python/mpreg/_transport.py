@@ -75,7 +75,7 @@ def _handshake_failure(head: Head, secure: bool, reason: str) -> str:
     if head.status == 401 and secure:
         return f"{failure}; if the node requires a client certificate, set MPREG_TLS_CERT and MPREG_TLS_KEY, or ssl="
     if head.status == 403:
-        return f"{failure}; a node without authentication serves only its own machine, so give it a token"
+        return f"{failure}; if the node has no authentication, it serves only its own machine; see its log"
     if head.status in (200, 426):
         return f"{failure}; check the URL's path, and that any proxy forwards the headers Upgrade and Connection"
     return failure + tls_hint if head.status == 400 else failure  # 400 is how a TLS server rejects plain HTTP
