@@ -74,7 +74,7 @@ func TestClusterIDs(t *testing.T) {
 }
 
 // TestTokenWithoutAuthenticator: nodes that have the same token, and no authenticator,
-// join each other, whichever version dials. One of today turns away a node without it.
+// join each other, whichever version dials. One of today turns away a client or node without it.
 func TestTokenWithoutAuthenticator(t *testing.T) {
 	withRelease(t, func(t *testing.T, old, today *version) {
 		for _, pair := range [][2]*version{{old, today}, {today, old}} {
@@ -83,12 +83,15 @@ func TestTokenWithoutAuthenticator(t *testing.T) {
 				a := serve(t, first, "a", settings{token: "s3cret", open: true})
 				b := serve(t, second, "b", settings{token: "s3cret", open: true, peers: []*node{a}})
 				for _, n := range []*node{a, b} {
-					n.await(today, "both are members", func(s status) bool { return s.Members["alive"] == 2 })
-					if got, want := run(t, old.program, "whoami", n.url, "a", ""), " map[]: 3\n"; got != want {
-						t.Errorf("a client without a token, by %s: got %q, want %q", n.name, got, want)
+					n.await(today, "both are members", func(s status) bool { return s.Members["alive"] == 2 }, "--token", "s3cret")
+					if got, want := run(t, old.program, "whoami", n.url, "a", "s3cret"), " map[]: 3\n"; got != want {
+						t.Errorf("a client with the token, by %s: got %q, want %q", n.name, got, want)
 					}
 				}
 				guarded := map[*version]*node{first: a, second: b}[today]
+				if got, want := run(t, old.program, "whoami", guarded.url, "a", ""), "refused: unauthenticated no\n"; got != want {
+					t.Errorf("a client without a token: got %q, want %q", got, want)
+				}
 				c := serve(t, old, "c", settings{peers: []*node{guarded}})
 				c.await(today, "it is turned away", func(s status) bool { return len(s.Seeds) == 1 && s.Seeds[0].Error != "" })
 				c.leave()

@@ -126,7 +126,7 @@ class DialTest(AsyncCase):
             url = f"ws://127.0.0.1:{server.sockets[0].getsockname()[1]}"
             proxy = "that any proxy forwards the headers Upgrade and Connection"
             for response, want in [  # noqa: B007 - reject reads it
-                (b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\nno", "with HTTP 403"),
+                (b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\nno", "only its own machine; see its log"),
                 (b"HTTP/1.1 502 \r\nTransfer-Encoding: chunked\r\n\r\n2\r\nno", "with HTTP 502"),
                 (b"HTTP/1.1 503\r\nContent-Length: 99999999\r\n\r\n", "with HTTP 503"),
                 (b"HTTP/1.0 404 Not Found\n\n", "with HTTP 404"),
