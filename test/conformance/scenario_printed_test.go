@@ -12,7 +12,7 @@ func printedContext(c *cell) {
 	for _, r := range []request{call("block", p.key), call("nested", "block", p.key)} {
 		r.headers = map[string]string{"api-key": testkit.Secret}
 		_, running := c.startRunning(r, p)
-		c.wantJSON(running.host.info(running.ctx).Headers, r.headers)
+		c.wantHeaders(running.host.info(running.ctx).Headers, r.headers)
 		if sdk, ok := running.ctx.(*sdkContext); ok {
 			c.wantJSON(sdk.printed != "", true)
 			testkit.NoSecret(c, "the context", map[string]string{"the SDK": sdk.printed})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -111,8 +112,19 @@ func headers(c *cell) {
 	for _, r := range []request{call("block", p.key), call("nested", "block", p.key)} {
 		r.headers = map[string]string{"tenant": "blue", "Language": "日本語"}
 		_, running := c.startRunning(r, p)
-		c.wantJSON(running.host.info(running.ctx).Headers, r.headers)
+		c.wantHeaders(running.host.info(running.ctx).Headers, r.headers)
 	}
+}
+
+// wantHeaders checks the headers that a function sees. A stub adds one that says that its call has no metadata.
+func (c *cell) wantHeaders(got, want map[string]string) {
+	c.Helper()
+	const metadata = "mpreg.call.grpc"
+	if c.caller.name == stubsCaller && got[metadata] == "" {
+		got = maps.Clone(got)
+		delete(got, metadata)
+	}
+	c.wantJSON(got, want)
 }
 
 func keptContext(c *cell) {
