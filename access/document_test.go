@@ -144,3 +144,16 @@ func TestReloadDeniesEntryInDoubt(t *testing.T) {
 		}
 	})
 }
+
+func TestDoubtLiftsNoLimit(t *testing.T) {
+	p, err := read(file(t, "node_call_trial = true\nNode_Call_Trial = false\n"+nodeEntry("limited", "node_call = []")))
+	if err != nil || p.trial {
+		t.Errorf("with node_call_trial both true and false: got %v, want a file that is enforced", err)
+	}
+	shared := fmt.Sprintf("token = %q\n", hashOf("x"))
+	p, err = read(file(t, "[[caller]]\nname = 'narrow'\ncall = []\n"+shared+"[[Caller]]\nname = 'wide'\ncall = ['*']\n"+shared))
+	testkit.Must(t, err)
+	if _, err := p.identify(t.Context(), testkit.Quiet, "x", nil); err == nil {
+		t.Error("a token that two entries have is accepted")
+	}
+}

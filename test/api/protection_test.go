@@ -49,6 +49,7 @@ func TestProtectionNotInEffect(t *testing.T) {
 		"MPREG_TLS_CLIENTCA, WithToken":                 "rename it to MPREG_TLS_CLIENT_CA",
 		"WithAuthorizer, lenient WithAuthorizer":        "pass one authorizer that makes both checks",
 		"MPREG_TOKEN_FILE":                              "MPREG_TOKEN_FILE is ignored",
+		"MPREG_TLS_CERT, ws mount":                      "does not apply to a mounted node",
 		"MPREG_ACCESS_FILE, WithToken":                  "rename it to MPREG_ACCESS",
 		"MPREG_STRICT":                                  "rename it to MPREG_STRICT_SECURITY",
 		"TLS callback, TokenFromFile":                   "WithTLS has GetConfigForClient",
