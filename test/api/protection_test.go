@@ -135,7 +135,7 @@ func TestNodeFollowsItsTokenFunc(t *testing.T) {
 		following, stale := c.Client(mpreg.WithTokenFunc(get), mpreg.WithTLS(new(tls.Config))), c.Client(mpreg.WithToken("first"))
 		_, err := stale.Call(t.Context(), "echo", 1)
 		testkit.Must(t, err)
-		c.Node(1).Server().MustRegister("long", func() { time.Sleep(100 * time.Second) })
+		c.Node(1).Server().MustRegister("long", func() { testkit.Delay(100 * time.Second) })
 		c.WaitConverged()
 		long := testkit.Later(func() (mpreg.Value, error) { return c.Node(0).Server().Client().Call(t.Context(), "long") })
 		for i := range 1200 {
