@@ -3,7 +3,7 @@ module github.com/mpreg/mpreg/mpreggrpc
 go 1.26.0
 
 require (
-	github.com/mpreg/mpreg v0.0.0-20270109200919-d297b3489b4e
+	github.com/mpreg/mpreg v0.0.0-20270109212504-7ac23bbbe215
 	go.uber.org/goleak v1.3.0
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20260921155816-b14227669459
 	google.golang.org/grpc v1.86.0
