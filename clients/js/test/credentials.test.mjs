@@ -123,7 +123,7 @@ test("a client with TLS settings sends no token to another machine without TLS",
   environment(t, {}, { MPREG_URL: remote, MPREG_TOKEN: "secret", MPREG_TLS_CA: "unused.pem" });
   for (const cluster of [client(t), client(t, remote, { token: "secret", tls }), client(t, remote.replace("ws:", "HTTP:"), { token: "secret", tls })]) {
     const error = await failure(cluster.with({ wait: true }).call("f"));
-    assert.match(error.message, /would send its token unencrypted; use wss:/);
+    assert.match(error.message, /would send the token unencrypted; use wss:/);
     assert.equal(error.executed, "no");
   }
   process.env.MPREG_URL = `${remote},${node.url}`;
