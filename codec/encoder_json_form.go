@@ -41,7 +41,7 @@ func (e encoder) appendJSONFormOrFail(dst []byte, v reflect.Value, depthLeft int
 
 // jsonForm returns the JSON form of v, and the JSON text from which it was converted.
 func (e encoder) jsonForm(v reflect.Value, depthLeft int) (data, text []byte, err error) {
-	text, err = encoder{verbatim: true}.value(nil, sourceOf(v.Type(), false), v, depthLeft, false)
+	text, err = encoder{mode: verbatim}.value(nil, sourceOf(v.Type(), false), v, depthLeft, false)
 	if err != nil {
 		return nil, nil, err
 	}

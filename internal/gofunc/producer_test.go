@@ -21,7 +21,7 @@ func eachSource(t *testing.T, test func(t *testing.T, newSource func(seq any) wi
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				test(t, func(seq any) wire.Source {
-					p := gofunc.NewProducer(t.Context(), seq, codec.JSON{})
+					p := gofunc.NewProducer(t.Context(), seq, codec.JSON{}, 0)
 					t.Cleanup(p.Stop)
 					if name == "Next" {
 						return struct{ wire.Source }{p}
@@ -117,7 +117,7 @@ func TestRejectedItemIsNoFailureOfTheIterator(t *testing.T) {
 			if !yield(1, nil) {
 				yield(0, errors.New("stopped"))
 			}
-		}, codec.JSON{})
+		}, codec.JSON{}, 0)
 		err := p.Push(t.Context(), func(codec.Value) error { return errFull })
 		synctest.Wait()
 		if !errors.Is(err, errFull) || p.Err() != nil {

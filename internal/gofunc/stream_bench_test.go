@@ -89,7 +89,7 @@ func benchmarkItem[T any](b *testing.B, item T) {
 		})
 		b.Run("push/"+c.Name(), func(b *testing.B) {
 			b.ReportAllocs()
-			p := gofunc.NewProducer(b.Context(), repeat(item, b.N), c)
+			p := gofunc.NewProducer(b.Context(), repeat(item, b.N), c, 0)
 			if err := p.Push(b.Context(), func(codec.Value) error { return nil }); err != nil {
 				b.Fatal(err)
 			}

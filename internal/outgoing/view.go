@@ -19,7 +19,7 @@ func Direct(c codec.Codec, x *mirrorhook.Viewed, encode func(any) (codec.Value, 
 func AppendDirect(dst []byte, c codec.Codec, x *mirrorhook.Viewed) (_ []byte, _ codec.Value, ok bool) {
 	out := dst
 	v, ok := Direct(c, x, func(x any) (v codec.Value, err error) {
-		out, v, err = appendValue(dst, c, x)
+		out, v, err = appendValue(dst, c, x, 0)
 		return v, err
 	})
 	if !ok {

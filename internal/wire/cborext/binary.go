@@ -15,6 +15,10 @@ type Codec interface {
 	Decode(data []byte, v any) error
 }
 
+// AppendWithin is c.Append for a sender whose messages may have limit bytes, or 0 if that is unknown. JSON and CBOR then fail
+// with [ErrTooLarge] as soon as the parts that v shares have taken it beyond the limit. Package codec sets it.
+var AppendWithin func(c Codec, dst []byte, v any, limit int64) ([]byte, error)
+
 var binaryCodec Codec
 
 // SetBinaryCodec makes the binary codec known. It must be called during initialization.
