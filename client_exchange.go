@@ -97,6 +97,7 @@ func (x *exchange) setSingle(inv *Invocation) {
 	cmd := &x.command[0]
 	cmd.Name, cmd.Function, cmd.Locs = inv.Command, inv.Function, inv.Locs
 	cmd.Args, cmd.Kwargs, cmd.Options = inv.Args, inv.Kwargs, inv.view.call.command
+	cmd.Method = inv.view.calleeOf(inv.Function, nil).description // an interceptor may have chosen another function
 	x.single.Commands = x.command[:]
 	x.Request = &x.single
 }

@@ -108,7 +108,7 @@ func (core *clientCore) enterChains(ctx context.Context, inv *Invocation) (Value
 func (core *clientCore) awaitOptions(ctx context.Context, inv *Invocation) error {
 	wait := inv.view.call.wait
 	if inv.Request != nil {
-		request, _, err := inv.Request.encode(inv.view.codec(), inv.view.core.messageLimit(), inv.Locs, new(graphBuffer))
+		request, _, err := inv.Request.encode(inv.view, inv.Locs, new(graphBuffer))
 		if err != nil {
 			return err
 		}

@@ -63,6 +63,9 @@ func (d *decoder) scalarKey(t *target, it *item, v reflect.Value) (int, error) {
 
 // textKey reads a key with UnmarshalText. The method gets an integer key of CBOR as its digits, as it does from JSON.
 func (d *decoder) textKey(t *target, it *item, v reflect.Value) (int, error) {
+	if t.zeroIsNull != nil && it.kind == itemText && it.text(d.data) == "" && t.zeroIsNull() {
+		return it.end, nil
+	}
 	if it.kind != itemInt {
 		return d.value(t, it.from, v)
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -36,6 +37,9 @@ func appendWithin(c cborext.Codec, dst []byte, v any, limit int64) ([]byte, erro
 		return encoder{mode: packs, limit: within}.appendJSON(dst, v)
 	case CBOR:
 		return encoder{inCBOR: true, limit: within}.appendCBOR(dst, v)
+	}
+	if in, ok := v.(*generated.In); ok && !cborext.IsBinary(c) {
+		return appendCustom(c, dst, in)
 	}
 	return c.Append(dst, v)
 }
@@ -82,10 +86,14 @@ func (m *repetitionMeter) ofAny(x any, depthLeft int) float64 {
 	if wrapper, ok := x.(cborext.Verbatim); ok {
 		x = wrapper.Value
 	}
-	if x == nil {
+	v := reflect.ValueOf(x)
+	if in, ok := x.(*generated.In); ok {
+		m.encoder, v = m.in(in), in.Value
+	}
+	if !v.IsValid() {
 		return 0
 	}
-	return m.of(sourceOf(reflect.TypeOf(x), m.inCBOR), reflect.ValueOf(x), depthLeft)
+	return m.of(m.sourceOf(v.Type()), v, depthLeft)
 }
 
 // of returns the size of v if it shared nothing.

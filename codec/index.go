@@ -57,8 +57,7 @@ func (x *Index) Get(path ...string) (Value, bool) {
 			x.parts[at.Start] = p
 		}
 		if p == nil || p.fullScan {
-			part, ok := Value{c, data[at.Start:at.End:at.End]}.Get(path...)
-			return part, ok
+			return x.value.part(at.Start, at.End).Get(path...)
 		}
 		var ok bool
 		if at, ok = p.find(data[:at.End], path[0], inCBOR); !ok {
@@ -66,7 +65,7 @@ func (x *Index) Get(path ...string) (Value, bool) {
 		}
 		path = path[1:]
 	}
-	return Value{c, data[at.Start:at.End:at.End]}, true
+	return x.value.part(at.Start, at.End), true
 }
 
 // indexStep is roughly the number of bytes scanned to find an array element. Smaller parts

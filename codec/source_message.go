@@ -5,6 +5,7 @@ import (
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/structfield"
 )
 
 // addMessage completes s and reports true if it is a protobuf type that is not encoded like other types.
@@ -51,7 +52,7 @@ func (b *sourceBuilder) addMessageFields(s *source) {
 		part := b.messagePart(f.Type, f.Enum)
 		part.nilIsEmpty = !f.Nullable
 		s.fields = append(s.fields, sourceField{
-			source: part, key: f.Name, encodedKey: encodeKey(&Field{Key: f.Name}, b.inCBOR), index: []int{f.Index},
+			source: part, key: f.Name, encodedKey: encodeKey(&structfield.Field{Key: f.Name}, b.inCBOR), index: []int{f.Index},
 			omitEmpty: f.NullIsValue && f.Nullable, wrapper: f.Wrapper,
 		})
 	}

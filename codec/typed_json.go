@@ -66,6 +66,9 @@ func (d *typedJSONDecoder) nullable(t *target, i, depthLeft int, v reflect.Value
 		if t.inMessage {
 			return declined
 		}
+		if t.exact && d.hasUnusedMark(i) {
+			return (*typedDecoder)(d).general(t, i, depthLeft, v)
+		}
 		v.SetZero()
 		return jsontext.SkipWord(d.data, i, "null")
 	case t.form == formMap:

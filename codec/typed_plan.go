@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/structfield"
 )
 
 // typedPlan is the part of a target that only the typed path uses.
@@ -77,7 +78,7 @@ func (b *targetBuilder) planTyped(t *target) {
 		}
 	case formStruct:
 		b.planFields(t)
-	case formValue, formNumber, formBig:
+	case formValue, formNumber, formBig, formRaw:
 		t.typedForm = formNone
 	default:
 		t.typedForm = formNone
@@ -125,7 +126,7 @@ func (b *targetBuilder) planMessage(t *target) {
 		t.message.byKey[f.JSONName] = n
 	}
 	for n, f := range layout {
-		field := targetField{Field: Field{Key: f.Name}, target: b.messagePart(f.Type, f.Enum)}
+		field := targetField{Field: structfield.Field{Key: f.Name}, target: b.messagePart(f.Type, f.Enum)}
 		field.Index = []int{f.Index}
 		field.wrapper = f.Wrapper
 		field.nullIsValue = f.NullIsValue

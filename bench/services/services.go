@@ -10,7 +10,7 @@ import (
 //mpreggen:readonly Shop.Archive
 
 // No goroutine outlives these methods, so the provider can safely read the labels of their orders.
-//mpreggen:accept Shop.Put Shop.Save
+//mpreggen:changes Shop.Put Shop.Save
 
 // Shop has a method for each way in which values commonly cross an interface.
 type Shop interface {

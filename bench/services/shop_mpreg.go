@@ -7,60 +7,61 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"time"
 
-	"github.com/google/uuid"
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/exact"
-	"github.com/shopspring/decimal"
 )
 
 // ShopArchive defines [Shop.Archive] for call graphs and checks.
-const ShopArchive mpreg.Def[func(ctx context.Context, order *ShopOrderMirror) (ShopArchiveOutput, error)] = "shop.Archive"
+const ShopArchive mpreg.Def[func(ctx context.Context, order *Order) error] = "shop.Archive"
 
 // ShopFeed defines [Shop.Feed] for call graphs and checks.
-const ShopFeed mpreg.Def[func(ctx context.Context, carts func(yield func(ShopCartMirror, error) bool)) (ShopFeedOutput, error)] = "shop.Feed"
+const ShopFeed mpreg.Def[func(ctx context.Context, carts iter.Seq2[Cart, error]) (int, error)] = "shop.Feed"
 
 // ShopGet defines [Shop.Get] for call graphs and checks.
-const ShopGet mpreg.Def[func(ctx context.Context, id int64) (ShopGetOutput, error)] = "shop.Get"
+const ShopGet mpreg.Def[func(ctx context.Context, id int64) (*Order, error)] = "shop.Get"
 
 // ShopGetDecimal defines [Shop.GetDecimal] for call graphs and checks.
-const ShopGetDecimal mpreg.Def[func(ctx context.Context, id int64) (ShopGetDecimalOutput, error)] = "shop.GetDecimal"
+const ShopGetDecimal mpreg.Def[func(ctx context.Context, id int64) (*DecimalOrder, error)] = "shop.GetDecimal"
 
 // ShopList defines [Shop.List] for call graphs and checks.
-const ShopList mpreg.Def[func(ctx context.Context, limit int) (ShopListOutput, error)] = "shop.List"
+const ShopList mpreg.Def[func(ctx context.Context, limit int) ([]Row, error)] = "shop.List"
 
 // ShopPlace defines [Shop.Place] for call graphs and checks.
-const ShopPlace mpreg.Def[func(ctx context.Context, cart *ShopCartMirror) (ShopPlaceOutput, error)] = "shop.Place"
+const ShopPlace mpreg.Def[func(ctx context.Context, cart *Cart) (*Cart, error)] = "shop.Place"
 
 // ShopPut defines [Shop.Put] for call graphs and checks.
-const ShopPut mpreg.Def[func(ctx context.Context, order *ShopOrderMirror) (ShopPutOutput, error)] = "shop.Put"
+const ShopPut mpreg.Def[func(ctx context.Context, order *Order) (*Order, error)] = "shop.Put"
 
 // ShopQuote defines [Shop.Quote] for call graphs and checks.
-const ShopQuote mpreg.Def[func(ctx context.Context, cart ShopCartMirror) (ShopQuoteOutput, error)] = "shop.Quote"
+const ShopQuote mpreg.Def[func(ctx context.Context, cart Cart) (Cart, error)] = "shop.Quote"
 
 // ShopSave defines [Shop.Save] for call graphs and checks.
-const ShopSave mpreg.Def[func(ctx context.Context, order *ShopOrderMirror) (ShopSaveOutput, error)] = "shop.Save"
+const ShopSave mpreg.Def[func(ctx context.Context, order *Order) (*Order, error)] = "shop.Save"
 
 // ShopSaveAll defines [Shop.SaveAll] for call graphs and checks.
-const ShopSaveAll mpreg.Def[func(ctx context.Context, rows []*ShopRowMirror) (ShopSaveAllOutput, error)] = "shop.SaveAll"
+const ShopSaveAll mpreg.Def[func(ctx context.Context, rows []*Row) ([]*Row, error)] = "shop.SaveAll"
 
 // ShopWatch defines [Shop.Watch] for call graphs and checks.
-const ShopWatch mpreg.Def[func(ctx context.Context, n int) func(yield func(ShopCartMirror, error) bool)] = "shop.Watch"
+const ShopWatch mpreg.Def[func(ctx context.Context, n int) iter.Seq2[Cart, error]] = "shop.Watch"
+
+var (
+	_Shop_form = exact.NewForm(nil, []string{"decimal.Decimal"})
+
+	_ShopArchive    = exact.NewMethod(ShopArchive, Shop.Archive, _Shop_form, "order-;")
+	_ShopFeed       = exact.NewMethod(ShopFeed, Shop.Feed, _Shop_form, "carts;result")
+	_ShopGet        = exact.NewMethod(ShopGet, Shop.Get, _Shop_form, "id;result")
+	_ShopGetDecimal = exact.NewMethod(ShopGetDecimal, Shop.GetDecimal, _Shop_form, "id;result")
+	_ShopList       = exact.NewMethod(ShopList, Shop.List, _Shop_form, "limit;result")
+	_ShopPlace      = exact.NewMethod(ShopPlace, Shop.Place, _Shop_form, "cart+;")
+	_ShopPut        = exact.NewMethod(ShopPut, Shop.Put, _Shop_form, "order*;")
+	_ShopQuote      = exact.NewMethod(ShopQuote, Shop.Quote, _Shop_form, "cart;result")
+	_ShopSave       = exact.NewMethod(ShopSave, Shop.Save, _Shop_form, "order*;")
+	_ShopSaveAll    = exact.NewMethod(ShopSaveAll, Shop.SaveAll, _Shop_form, "rows+;")
+	_ShopWatch      = exact.NewMethod(ShopWatch, Shop.Watch, _Shop_form, "n;result")
+)
 
 func init() {
-	exact.Declare(ShopArchive, ShopClient.Archive)
-	exact.Declare(ShopFeed, ShopClient.Feed)
-	exact.DeclareItem[Cart]()
-	exact.Declare(ShopGet, ShopClient.Get)
-	exact.Declare(ShopGetDecimal, ShopClient.GetDecimal)
-	exact.Declare(ShopList, ShopClient.List)
-	exact.Declare(ShopPlace, ShopClient.Place)
-	exact.Declare(ShopPut, ShopClient.Put)
-	exact.Declare(ShopQuote, ShopClient.Quote)
-	exact.Declare(ShopSave, ShopClient.Save)
-	exact.Declare(ShopSaveAll, ShopClient.SaveAll)
-	exact.Declare(ShopWatch, ShopClient.Watch)
 	exact.DeclareItem[Cart]()
 }
 
@@ -93,453 +94,89 @@ func (r ShopRegistrar) Register(server *mpreg.Server, impl Shop, locs ...string)
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(ShopArchive, server, impl.Archive, locs, options(r.ArchiveOptions, mpreg.Params("order"))...),
-		exact.Register(ShopFeed, server, impl.Feed, locs, options(r.FeedOptions, mpreg.Params("carts"))...),
-		exact.Register(ShopGet, server, impl.Get, locs, options(r.GetOptions, mpreg.Params("id"))...),
-		exact.Register(ShopGetDecimal, server, impl.GetDecimal, locs, options(r.GetDecimalOptions, mpreg.Params("id"))...),
-		exact.Register(ShopList, server, impl.List, locs, options(r.ListOptions, mpreg.Params("limit"))...),
-		exact.Register(ShopPlace, server, impl.Place, locs, options(r.PlaceOptions, mpreg.Params("cart"))...),
-		exact.Register(ShopPut, server, impl.Put, locs, options(r.PutOptions, mpreg.Params("order"))...),
-		exact.Register(ShopQuote, server, impl.Quote, locs, options(r.QuoteOptions, mpreg.Params("cart"))...),
-		exact.Register(ShopSave, server, impl.Save, locs, options(r.SaveOptions, mpreg.Params("order"))...),
-		exact.Register(ShopSaveAll, server, impl.SaveAll, locs, options(r.SaveAllOptions, mpreg.Params("rows"))...),
-		exact.Register(ShopWatch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("n"))...),
+		_ShopArchive.Register(server, impl.Archive, locs, options(r.ArchiveOptions, mpreg.Params("order"))...),
+		_ShopFeed.Register(server, impl.Feed, locs, options(r.FeedOptions, mpreg.Params("carts"))...),
+		_ShopGet.Register(server, impl.Get, locs, options(r.GetOptions, mpreg.Params("id"))...),
+		_ShopGetDecimal.Register(server, impl.GetDecimal, locs, options(r.GetDecimalOptions, mpreg.Params("id"))...),
+		_ShopList.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("limit"))...),
+		_ShopPlace.Register(server, impl.Place, locs, options(r.PlaceOptions, mpreg.Params("cart"))...),
+		_ShopPut.Register(server, impl.Put, locs, options(r.PutOptions, mpreg.Params("order"))...),
+		_ShopQuote.Register(server, impl.Quote, locs, options(r.QuoteOptions, mpreg.Params("cart"))...),
+		_ShopSave.Register(server, impl.Save, locs, options(r.SaveOptions, mpreg.Params("order"))...),
+		_ShopSaveAll.Register(server, impl.SaveAll, locs, options(r.SaveAllOptions, mpreg.Params("rows"))...),
+		_ShopWatch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("n"))...),
 	)
 }
 
 // ShopClient implements [Shop] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type ShopClient []mpreg.CallOption
 
 var _ Shop = ShopClient{}
 
 // Archive calls [ShopArchive].
 func (c ShopClient) Archive(ctx context.Context, order *Order) (err error) {
-	err = exact.Call(ctx, ShopArchive, c, []any{&order})
+	err = _ShopArchive.Call(ctx, c, []any{&order})
 	return err
 }
 
 // Feed calls [ShopFeed].
 func (c ShopClient) Feed(ctx context.Context, carts iter.Seq2[Cart, error]) (result int, err error) {
-	err = exact.Call(ctx, ShopFeed, c, []any{&carts}, &result)
+	err = _ShopFeed.Call(ctx, c, []any{&carts}, &result)
 	return result, err
 }
 
 // Get calls [ShopGet].
 func (c ShopClient) Get(ctx context.Context, id int64) (result *Order, err error) {
-	err = exact.Call(ctx, ShopGet, c, []any{&id}, &result)
+	err = _ShopGet.Call(ctx, c, []any{&id}, &result)
 	return result, err
 }
 
 // GetDecimal calls [ShopGetDecimal].
 func (c ShopClient) GetDecimal(ctx context.Context, id int64) (result *DecimalOrder, err error) {
-	err = exact.Call(ctx, ShopGetDecimal, c, []any{&id}, &result)
+	err = _ShopGetDecimal.Call(ctx, c, []any{&id}, &result)
 	return result, err
 }
 
 // List calls [ShopList].
 func (c ShopClient) List(ctx context.Context, limit int) (result []Row, err error) {
-	err = exact.Call(ctx, ShopList, c, []any{&limit}, &result)
+	err = _ShopList.Call(ctx, c, []any{&limit}, &result)
 	return result, err
 }
 
 // Place calls [ShopPlace].
 func (c ShopClient) Place(ctx context.Context, cart *Cart) (err error) {
-	err = exact.Call(ctx, ShopPlace, c, []any{&cart})
+	err = _ShopPlace.Call(ctx, c, []any{&cart})
 	return err
 }
 
 // Put calls [ShopPut].
 func (c ShopClient) Put(ctx context.Context, order *Order) (err error) {
-	err = exact.Call(ctx, ShopPut, c, []any{&order})
+	err = _ShopPut.Call(ctx, c, []any{&order})
 	return err
 }
 
 // Quote calls [ShopQuote].
 func (c ShopClient) Quote(ctx context.Context, cart Cart) (result Cart, err error) {
-	err = exact.Call(ctx, ShopQuote, c, []any{&cart}, &result)
+	err = _ShopQuote.Call(ctx, c, []any{&cart}, &result)
 	return result, err
 }
 
 // Save calls [ShopSave].
 func (c ShopClient) Save(ctx context.Context, order *Order) (err error) {
-	err = exact.Call(ctx, ShopSave, c, []any{&order})
+	err = _ShopSave.Call(ctx, c, []any{&order})
 	return err
 }
 
 // SaveAll calls [ShopSaveAll].
 func (c ShopClient) SaveAll(ctx context.Context, rows []*Row) (err error) {
-	err = exact.Call(ctx, ShopSaveAll, c, []any{&rows})
+	err = _ShopSaveAll.Call(ctx, c, []any{&rows})
 	return err
 }
 
 // Watch calls [ShopWatch].
 func (c ShopClient) Watch(ctx context.Context, n int) (result iter.Seq2[Cart, error]) {
-	_ = exact.Call(ctx, ShopWatch, c, []any{&n}, &result)
+	_ = _ShopWatch.Call(ctx, c, []any{&n}, &result)
 	return result
-}
-
-// ShopArchiveOutput is the result of [ShopArchive].
-type ShopArchiveOutput struct {
-	Arg1    *ShopOrderMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// ShopFeedOutput is the result of [ShopFeed].
-type ShopFeedOutput struct {
-	Result int `json:"result"`
-}
-
-// ShopGetOutput is the result of [ShopGet].
-type ShopGetOutput struct {
-	Result *ShopOrderMirror `json:"result"`
-}
-
-// ShopGetDecimalOutput is the result of [ShopGetDecimal].
-type ShopGetDecimalOutput struct {
-	Result *ShopDecimalOrderMirror `json:"result"`
-}
-
-// ShopListOutput is the result of [ShopList].
-type ShopListOutput struct {
-	Result []ShopRowMirror `json:"result"`
-}
-
-// ShopPlaceOutput is the result of [ShopPlace].
-type ShopPlaceOutput struct {
-	Arg1    *ShopCartMirror `json:"arg1,omitzero"`
-	Changed [][]string      `json:"changed,omitzero"`
-}
-
-// ShopPutOutput is the result of [ShopPut].
-type ShopPutOutput struct {
-	Arg1    *ShopOrderMirror `json:"arg1,omitzero"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// ShopQuoteOutput is the result of [ShopQuote].
-type ShopQuoteOutput struct {
-	Result  ShopCartMirror `json:"result"`
-	Arg1    ShopCartMirror `json:"arg1,omitzero"`
-	Changed [][]string     `json:"changed,omitzero"`
-}
-
-// ShopSaveOutput is the result of [ShopSave].
-type ShopSaveOutput struct {
-	Arg1    *ShopOrderMirror `json:"arg1,omitzero"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// ShopSaveAllOutput is the result of [ShopSaveAll].
-type ShopSaveAllOutput struct {
-	Arg1    []*ShopRowMirror `json:"arg1,omitzero"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// ShopAddressMirror is the form in which services.Address is sent.
-type ShopAddressMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/bench/services.Address"`
-	Name    string   `json:"name"`
-	Street  string   `json:"street"`
-	City    string   `json:"city"`
-	Zip     string   `json:"zip"`
-	Country string   `json:"country"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopAddressMirror) CopyFrom(v *Address) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopAddressMirror) CopyTo(v *Address) error { return exact.FromMirror(v, m) }
-
-// ShopCartMirror is the form in which services.Cart is sent.
-type ShopCartMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/bench/services.Cart"`
-	ID      int64    `json:"ID"`
-	Article string   `json:"Article"`
-	Cents   int      `json:"Cents"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopCartMirror) CopyFrom(v *Cart) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopCartMirror) CopyTo(v *Cart) error { return exact.FromMirror(v, m) }
-
-// ShopCustomerMirror is the form in which services.Customer is sent.
-type ShopCustomerMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/bench/services.Customer"`
-	ID    int64    `json:"id"`
-	Name  string   `json:"name"`
-	Email string   `json:"email"`
-	Phone string   `json:"phone,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopCustomerMirror) CopyFrom(v *Customer) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopCustomerMirror) CopyTo(v *Customer) error { return exact.FromMirror(v, m) }
-
-// ShopDecimalCustomerMirror is the form in which services.DecimalCustomer is sent.
-type ShopDecimalCustomerMirror struct {
-	_     struct{}  `mirrors:"github.com/mpreg/mpreg/bench/services.DecimalCustomer"`
-	ID    uuid.UUID `json:"id"`
-	Name  string    `json:"name"`
-	Email string    `json:"email"`
-	Phone string    `json:"phone,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopDecimalCustomerMirror) CopyFrom(v *DecimalCustomer) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopDecimalCustomerMirror) CopyTo(v *DecimalCustomer) error { return exact.FromMirror(v, m) }
-
-// ShopDecimalLineMirror is the form in which services.DecimalLine is sent.
-type ShopDecimalLineMirror struct {
-	_         struct{}        `mirrors:"github.com/mpreg/mpreg/bench/services.DecimalLine"`
-	ID        uuid.UUID       `json:"id"`
-	SKU       string          `json:"sku"`
-	Title     string          `json:"title"`
-	Quantity  int32           `json:"quantity"`
-	UnitPrice decimal.Decimal `json:"unit_price"`
-	TaxRate   float64         `json:"tax_rate"`
-	Gift      bool            `json:"gift,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopDecimalLineMirror) CopyFrom(v *DecimalLine) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopDecimalLineMirror) CopyTo(v *DecimalLine) error { return exact.FromMirror(v, m) }
-
-// ShopDecimalOrderMirror is the form in which services.DecimalOrder is sent.
-type ShopDecimalOrderMirror struct {
-	_        struct{}                   `mirrors:"github.com/mpreg/mpreg/bench/services.DecimalOrder"`
-	ID       uuid.UUID                  `json:"id"`
-	Number   string                     `json:"number"`
-	Status   Status                     `json:"status"`
-	Customer *ShopDecimalCustomerMirror `json:"customer"`
-	Shipping ShopAddressMirror          `json:"shipping"`
-	Billing  *ShopAddressMirror         `json:"billing,omitempty"`
-	Lines    []ShopDecimalLineMirror    `json:"lines"`
-	Labels   map[string]string          `json:"labels,omitzero"`
-	Note     string                     `json:"note,omitzero"`
-	Total    decimal.Decimal            `json:"total"`
-	Events   []ShopEventMirror          `json:"events"`
-	Created  time.Time                  `json:"created"`
-	Updated  time.Time                  `json:"updated"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopDecimalOrderMirror) CopyFrom(v *DecimalOrder) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopDecimalOrderMirror) CopyTo(v *DecimalOrder) error { return exact.FromMirror(v, m) }
-
-// ShopEventMirror is the form in which services.Event is sent.
-type ShopEventMirror struct {
-	_      struct{}  `mirrors:"github.com/mpreg/mpreg/bench/services.Event"`
-	Status Status    `json:"status"`
-	At     time.Time `json:"at"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopEventMirror) CopyFrom(v *Event) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopEventMirror) CopyTo(v *Event) error { return exact.FromMirror(v, m) }
-
-// ShopLineMirror is the form in which services.Line is sent.
-type ShopLineMirror struct {
-	_         struct{} `mirrors:"github.com/mpreg/mpreg/bench/services.Line"`
-	ID        int64    `json:"id"`
-	SKU       string   `json:"sku"`
-	Title     string   `json:"title"`
-	Quantity  int32    `json:"quantity"`
-	UnitCents int64    `json:"unit_cents"`
-	TaxRate   float64  `json:"tax_rate"`
-	Gift      bool     `json:"gift,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopLineMirror) CopyFrom(v *Line) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopLineMirror) CopyTo(v *Line) error { return exact.FromMirror(v, m) }
-
-// ShopOrderMirror is the form in which services.Order is sent.
-type ShopOrderMirror struct {
-	_          struct{}            `mirrors:"github.com/mpreg/mpreg/bench/services.Order"`
-	ID         int64               `json:"id"`
-	Number     string              `json:"number"`
-	Status     Status              `json:"status"`
-	Customer   *ShopCustomerMirror `json:"customer"`
-	Shipping   ShopAddressMirror   `json:"shipping"`
-	Billing    *ShopAddressMirror  `json:"billing,omitempty"`
-	Lines      []ShopLineMirror    `json:"lines"`
-	Labels     map[string]string   `json:"labels,omitzero"`
-	Note       string              `json:"note,omitzero"`
-	TotalCents int64               `json:"total_cents"`
-	Events     []ShopEventMirror   `json:"events"`
-	Created    time.Time           `json:"created"`
-	Updated    time.Time           `json:"updated"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopOrderMirror) CopyFrom(v *Order) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopOrderMirror) CopyTo(v *Order) error { return exact.FromMirror(v, m) }
-
-// ShopRowMirror is the form in which services.Row is sent.
-type ShopRowMirror struct {
-	_          struct{}  `mirrors:"github.com/mpreg/mpreg/bench/services.Row"`
-	ID         int64     `json:"id"`
-	Number     string    `json:"number"`
-	Status     Status    `json:"status"`
-	Customer   string    `json:"customer"`
-	Email      string    `json:"email"`
-	Items      int32     `json:"items"`
-	TotalCents int64     `json:"total_cents"`
-	Created    time.Time `json:"created"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *ShopRowMirror) CopyFrom(v *Row) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *ShopRowMirror) CopyTo(v *Row) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Address) {
-	_ = (*struct {
-		Name    string
-		Street  string
-		City    string
-		Zip     string
-		Country string
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Cart) {
-	_ = (*struct {
-		ID      int64
-		Article string
-		Cents   int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Customer) {
-	_ = (*struct {
-		ID    int64
-		Name  string
-		Email string
-		Phone string
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *DecimalCustomer) {
-	_ = (*struct {
-		ID    uuid.UUID
-		Name  string
-		Email string
-		Phone string
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *DecimalLine) {
-	_ = (*struct {
-		ID        uuid.UUID
-		SKU       string
-		Title     string
-		Quantity  int32
-		UnitPrice decimal.Decimal
-		TaxRate   float64
-		Gift      bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *DecimalOrder) {
-	_ = (*struct {
-		ID       uuid.UUID
-		Number   string
-		Status   Status
-		Customer *DecimalCustomer
-		Shipping Address
-		Billing  *Address
-		Lines    []DecimalLine
-		Labels   map[string]string
-		Note     string
-		Total    decimal.Decimal
-		Events   []Event
-		Created  time.Time
-		Updated  time.Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Event) {
-	_ = (*struct {
-		Status Status
-		At     time.Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Line) {
-	_ = (*struct {
-		ID        int64
-		SKU       string
-		Title     string
-		Quantity  int32
-		UnitCents int64
-		TaxRate   float64
-		Gift      bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Order) {
-	_ = (*struct {
-		ID         int64
-		Number     string
-		Status     Status
-		Customer   *Customer
-		Shipping   Address
-		Billing    *Address
-		Lines      []Line
-		Labels     map[string]string
-		Note       string
-		TotalCents int64
-		Events     []Event
-		Created    time.Time
-		Updated    time.Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Row) {
-	_ = (*struct {
-		ID         int64
-		Number     string
-		Status     Status
-		Customer   string
-		Email      string
-		Items      int32
-		TotalCents int64
-		Created    time.Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Status) {
-	_ = (*string)(runGoGenerate) // run "go generate"
 }

@@ -12,8 +12,8 @@ import (
 // This file is all that providers and callers share. In a larger project it
 // would be a package of its own.
 
-//go:generate go tool mpreggen -exact -prefix orders Orders
-//go:generate go tool mpreggen -exact -prefix reports Reports
+//go:generate go tool mpreggen -prefix orders Orders
+//go:generate go tool mpreggen -prefix reports Reports
 
 // No method changes its arguments, so the providers need not look for changes to send back.
 //

@@ -38,7 +38,7 @@ func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.
 	var err error
 	if f.stream || caller.TakesItems() {
 		var items codec.Value
-		items, err = f.iterate(ctx, caller, func(yield func(any, error) bool) {
+		items, err = f.iterate(ctx, caller, nil, func(yield func(any, error) bool) {
 			var failure error
 			result, failure = f.dynamic(ctx, args, func(item any) bool { return yield(item, nil) })
 			if failure != nil {

@@ -6,7 +6,7 @@ import (
 	"io"
 	"reflect"
 
-	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/traits"
 )
 
@@ -17,7 +17,7 @@ func (f *Func) Fingerprint() uint32 { return f.shared.fingerprint() }
 
 func (f *Func) hashParams() uint32 {
 	h := fnv.New32a()
-	w := typeWriter{out: h, seen: make(map[reflect.Type]int)}
+	w := typeWriter{out: h, form: f.form, seen: make(map[reflect.Type]int)}
 	for i, p := range f.params {
 		if f.takesInputAt(i) {
 			w.printf("%s of ", f.input.typ.Kind())
@@ -30,6 +30,7 @@ func (f *Func) hashParams() uint32 {
 // typeWriter describes types by what determines the values that they accept.
 type typeWriter struct {
 	out  io.Writer
+	form *generated.Form
 	seen map[reflect.Type]int // in order of appearance; ends recursion and keeps the output linear
 }
 
@@ -58,7 +59,7 @@ func (w *typeWriter) write(t reflect.Type) {
 		w.write(t.Key())
 		w.write(t.Elem())
 	case reflect.Struct:
-		for _, field := range codec.Fields(t) {
+		for _, field := range w.form.Fields(t) {
 			w.printf("%q %q ", field.Key, field.Tag) // tags hold validation rules
 			w.write(field.Type)
 		}

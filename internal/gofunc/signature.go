@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/mpreg/mpreg/internal/generated"
 )
 
 // A signature is what follows from the type of a function and the names of its parameters. It is read-only once compiled.
@@ -12,9 +14,10 @@ type signature struct {
 	params       []reflect.Type
 	takesContext bool
 	variadic     bool
-	input        *inputParam   // nil if the function takes no input stream
-	keywords     *keywordParam // nil if the last parameter takes no keywords, as a variadic one never does
-	kwargs       reflect.Type  // the map type that takes all keywords
+	input        *inputParam     // nil if the function takes no input stream
+	keywords     *keywordParam   // nil if the last parameter takes no keywords, as a variadic one never does
+	kwargs       reflect.Type    // the map type that takes all keywords
+	form         *generated.Form // how callers without generated code see the values; usually nil
 
 	// names has a name for each parameter, except perhaps the last, or is nil. byKeyword is a prefix of names: those
 	// that callers can use as keywords.
@@ -56,13 +59,13 @@ func (f *Func) compile() error {
 		return err
 	}
 	if n := len(f.params); n > 0 && !f.variadic {
-		f.keywords = newKeywordParam(f.params[n-1], f.kwargs)
+		f.keywords = f.newKeywordParam(f.params[n-1])
 	}
 	if err := f.compileNames(); err != nil {
 		return err
 	}
 	if f.result != nil {
-		f.resultSize = newSizer(f.result, maxSizeDepth)
+		f.resultSize = newSizer(f.result, f.form, maxSizeDepth)
 	}
 	f.seesValues = f.input != nil || slices.ContainsFunc(f.params, func(p reflect.Type) bool {
 		return containsType(p, func(t reflect.Type) bool { return t == valueType })
@@ -86,7 +89,7 @@ func (f *Func) addParam(t reflect.Type, isLast bool) error {
 	if err != nil {
 		return err
 	}
-	optional := isLast && (f.variadic || newKeywordParam(t, f.kwargs).mayBeEmpty())
+	optional := isLast && (f.variadic || f.newKeywordParam(t).mayBeEmpty())
 	if err := f.checkType(t, toDecode, optional); err != nil {
 		return err
 	}

@@ -7,8 +7,10 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/structfield"
 	"github.com/mpreg/mpreg/internal/traits"
 )
 
@@ -17,7 +19,7 @@ import (
 //
 // Once the function is known to need a custom codec, it rejects only what no codec could carry.
 func (f *Func) checkType(t reflect.Type, d direction, optional bool) error {
-	c := typeChecker{direction: d, anyCodec: f.typeErr != nil, seen: make(map[reflect.Type]bool)}
+	c := typeChecker{direction: d, form: f.form, anyCodec: f.typeErr != nil, seen: make(map[reflect.Type]bool)}
 	if d == toEncode && !c.anyCodec && isOpaqueReader(t) {
 		return fmt.Errorf("unsupported type %s: the content of a reader is not sent; "+
 			"return []byte, or stream the bytes as iter.Seq2[[]byte, error]", t)
@@ -42,6 +44,7 @@ func isOpaqueReader(t reflect.Type) bool {
 // typeChecker checks a type recursively.
 type typeChecker struct {
 	direction
+	form     *generated.Form
 	anyCodec bool
 	seen     map[reflect.Type]bool
 }
@@ -55,7 +58,7 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 	if err := checkMessage(t, c.direction); err != nil {
 		return err
 	}
-	if c.seen[t] || marshalsItself(t, c.direction) {
+	if c.seen[t] || marshalsItself(c.form, t, c.direction) {
 		return nil
 	}
 	c.seen[t] = true
@@ -85,9 +88,9 @@ func (c *typeChecker) check(t reflect.Type, optional bool) error {
 		}
 		return c.check(t.Elem(), optional)
 	case reflect.Struct:
-		fields := codec.Fields(t)
+		fields := c.form.Fields(t)
 		if !optional && t.NumField() > 0 && !protohook.IsMessage(t) &&
-			!slices.ContainsFunc(fields, func(f codec.Field) bool { return !f.ReadOnly }) {
+			!slices.ContainsFunc(fields, func(f structfield.Field) bool { return !f.ReadOnly }) {
 			return fmt.Errorf("type %s has no decodable fields and would always arrive empty; export its fields or implement UnmarshalJSON", t)
 		}
 		for _, f := range fields {

@@ -18,7 +18,9 @@ func (p *Plan) KeepCBOR() { p.keepCBOR = true }
 // EncodeList encodes the results of a fan-out as a list, in c unless it is promoted. It may modify values. It
 // fails with [wire.ErrTooLarge] if converting them to JSON would exceed limit bytes.
 func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec.Value, error) {
-	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
+	if wire.IsCBORBased(c) && slices.ContainsFunc(values, wire.HasMarks) {
+		c = codec.JSON{}
+	} else if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
 		if v, ok := wire.PromoteWhole(values); ok {
 			return v, nil
 		}

@@ -8,16 +8,18 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/structfield"
 	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // checkField returns an error if path leads to a struct or message within x, and ends in a field that it lacks. Decoding
 // would drop a value there.
-func checkField(x any, path []string) error {
-	v, rest := descend(reflect.ValueOf(x), path[:len(path)-1])
+func checkField(x any, path []string, form *generated.Form) error {
+	v, rest := descend(reflect.ValueOf(x), path[:len(path)-1], form)
 	rest = path[len(path)-1-len(rest):]
 	switch {
 	case v.Kind() != reflect.Struct:
@@ -25,9 +27,9 @@ func checkField(x any, path []string) error {
 	case protohook.KindOf(v.Type()) == protohook.Adapted:
 		return protohook.Messages().CheckField(marshaler.PointerTo(v).Interface(), rest)
 	}
-	fields := codec.Fields(v.Type())
+	fields := form.Fields(v.Type())
 	hasOwnKeys := len(fields) == 0 && traits.EncodesItself(v.Type())
-	if len(rest) > 1 || hasOwnKeys || slices.ContainsFunc(fields, func(f codec.Field) bool { return f.Key == rest[0] }) {
+	if len(rest) > 1 || hasOwnKeys || slices.ContainsFunc(fields, func(f structfield.Field) bool { return f.Key == rest[0] }) {
 		return nil
 	}
 	return fmt.Errorf("%s has no field with the JSON name %q", v.Type(), rest[0])
@@ -63,7 +65,7 @@ func openMessages(v codec.Value, x any, path []string) (_ codec.Value, err error
 
 // messageAt returns the message at path in x, which was encoded as item.
 func messageAt(x any, path []string, item []byte) (any, error) {
-	v, rest := descend(reflect.ValueOf(x), path)
+	v, rest := descend(reflect.ValueOf(x), path, nil)
 	if len(rest) == 0 && v.IsValid() && protohook.IsBinaryMessage(v.Type()) {
 		return marshaler.PointerTo(v).Interface(), nil
 	}
@@ -71,13 +73,13 @@ func messageAt(x any, path []string, item []byte) (any, error) {
 }
 
 // descend follows the keys of path through v as far as they exist, but not into a message. It returns the remaining keys.
-func descend(v reflect.Value, path []string) (_ reflect.Value, rest []string) {
+func descend(v reflect.Value, path []string, form *generated.Form) (_ reflect.Value, rest []string) {
 	for {
 		v = indirect(v)
 		if len(path) == 0 {
 			return v, nil
 		}
-		inner := partOf(v, path[0])
+		inner := partOf(v, path[0], form)
 		if !inner.IsValid() {
 			return v, path
 		}
@@ -95,7 +97,7 @@ func indirect(v reflect.Value) reflect.Value {
 }
 
 // partOf returns the field or element of v that is encoded under key, or the zero Value.
-func partOf(v reflect.Value, key string) reflect.Value {
+func partOf(v reflect.Value, key string, form *generated.Form) reflect.Value {
 	switch v.Kind() {
 	case reflect.Slice, reflect.Array:
 		if i, err := strconv.Atoi(key); err == nil && i >= 0 && i < v.Len() {
@@ -111,7 +113,7 @@ func partOf(v reflect.Value, key string) reflect.Value {
 		if protohook.KindOf(v.Type()) == protohook.Adapted {
 			break
 		}
-		for _, f := range codec.Fields(v.Type()) {
+		for _, f := range form.Fields(v.Type()) {
 			cborKey, _, _ := strings.Cut(f.Tag.Get("cbor"), ",")
 			matchesInCBOR := cborKey != "" && cborKey == key
 			if f.Key == key || matchesInCBOR {

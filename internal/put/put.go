@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/traits"
@@ -45,7 +46,7 @@ func FitsJSON(x any, pointer string) bool {
 		if v.Kind() == reflect.Map && i == len(path)-1 { // Put may add the entry
 			return outgoing.FitsJSON(v.Type().Elem())
 		}
-		v = partOf(v, key)
+		v = partOf(v, key, nil)
 	}
 	return v.IsValid() && outgoing.FitsJSON(v.Type())
 }
@@ -60,8 +61,8 @@ func hasKeyInJSON(t reflect.Type, key string) bool {
 }
 
 // Reserve makes sure that out has a value to replace at the JSON pointer place. args and kwargs are its arguments
-// before encoding.
-func Reserve(out *wire.Command, args []any, kwargs map[string]any, place string) error {
+// before encoding, and form is that of its function, or nil.
+func Reserve(out *wire.Command, args []any, kwargs map[string]any, place string, form *generated.Form) error {
 	steps, err := plan.ParsePointer(place)
 	if err != nil {
 		return err
@@ -79,26 +80,26 @@ func Reserve(out *wire.Command, args []any, kwargs map[string]any, place string)
 		if out.Kwargs == nil {
 			out.Kwargs = make(map[string]codec.Value)
 		}
-		out.Kwargs[key], err = withPlace(v, kwargs[key], inner)
+		out.Kwargs[key], err = withPlace(v, kwargs[key], inner, form)
 		return err
 	case "args":
 		i, err := strconv.Atoi(key)
 		if err != nil || i < 0 || i >= len(out.Args) {
 			return fmt.Errorf("argument %q does not exist (indexes start at 0)", key)
 		}
-		out.Args[i], err = withPlace(out.Args[i], args[i], inner)
+		out.Args[i], err = withPlace(out.Args[i], args[i], inner, form)
 		return err
 	}
 	return errors.New("pointer must begin with /args/INDEX or /kwargs/KEY")
 }
 
 // withPlace returns v, the encoding of x, in a form in which a node can replace the value at path.
-func withPlace(v codec.Value, x any, path []string) (_ codec.Value, err error) {
+func withPlace(v codec.Value, x any, path []string, form *generated.Form) (_ codec.Value, err error) {
 	if len(path) == 0 {
 		return v, nil
 	}
 	if !wire.IsBuiltin(v.Codec()) { // it cannot be searched
-		if v, err = outgoing.Encode(codec.CBOR{}, x, outgoing.Template); err != nil {
+		if v, err = outgoing.Encode(codec.CBOR{}, (&generated.In{Loose: true}).Of(form, reflect.ValueOf(x)), outgoing.Template); err != nil {
 			return v, fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
 		}
 	}
@@ -108,7 +109,7 @@ func withPlace(v codec.Value, x any, path []string) (_ codec.Value, err error) {
 	if _, there := v.Get(path...); there {
 		return v, nil
 	}
-	if err := checkField(x, path); err != nil {
+	if err := checkField(x, path, form); err != nil {
 		return v, err
 	}
 	return withNull(v, path)

@@ -12,16 +12,18 @@ import (
 // hasCommandOptions reports whether any command of r has options.
 func (r *Request) hasCommandOptions() bool {
 	for i := range r.Commands {
-		if r.Commands[i].Options != nil {
+		if r.Commands[i].hasTLVs() {
 			return true
 		}
 	}
 	return false
 }
 
+func (c *Command) hasTLVs() bool { return c.Options != nil || c.Method != "" || c.Trusted }
+
 // commandOptions codes the options of cmd as TLVs. Their tags are even, because ignoring an option would be incorrect. The
 // exception is "defaults": a node that ignores those fails only if a field is omitted.
-func (c *coder) commandOptions(cmd *Command) {
+func (c *coder) commandOptions(cmd *Command, inRequest bool) {
 	var o CommandOptions
 	if cmd.Options != nil {
 		o = *cmd.Options
@@ -62,6 +64,9 @@ func (c *coder) commandOptions(cmd *Command) {
 		}
 		if c.tlv(17, "defaults", len(o.Defaults) > 0) {
 			c.defaults(&o.Defaults)
+		}
+		if inRequest {
+			c.methodTLVs(cmd)
 		}
 	}
 	if c.reading() && !o.isZero() {

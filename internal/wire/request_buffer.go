@@ -41,6 +41,7 @@ func (buf *RequestBuffer) Copy(r *Request) *Request {
 // DecodeCache is not safe for concurrent use.
 type DecodeCache struct {
 	function, accept string
+	method           string
 	name             string // command name
 	locs, via        []string
 	headers          headerCache

@@ -29,7 +29,7 @@ func sharingValues() map[string]any {
 	)
 	for range 40 {
 		structs, lists = &fork{structs, structs}, []any{lists, lists}
-		objects, typed = map[string]any{"a": objects, "b": objects}, map[int]any{1: typed, 2: typed}
+		objects, typed = map[string]any{"a": objects, "b": objects}, map[int]any{0: strings.Repeat("x", 60), 1: typed, 2: typed}
 	}
 	return map[string]any{
 		"structs": structs, "lists": lists, "objects": objects, "typed maps": typed,
@@ -59,7 +59,9 @@ func sharedPartsCluster(t *testing.T, values map[string]any) *mpregtest.Cluster 
 		}))
 }
 
-func streamOfOne(x any) iter.Seq2[any, error] { return func(yield func(any, error) bool) { yield(x, nil) } }
+func streamOfOne(x any) iter.Seq2[any, error] {
+	return func(yield func(any, error) bool) { yield(x, nil) }
+}
 
 func TestSharedPartsStopAtTheLimit(t *testing.T) {
 	values := sharingValues()

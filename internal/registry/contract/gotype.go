@@ -7,7 +7,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/marshaler"
 )
 
@@ -17,14 +17,14 @@ import (
 //
 // encoded returns the schema of a type's encoded values. That form applies to parameters too,
 // because it says what the stub sends, where a provider's schema says what it accepts.
-func FromType(t, kwargs reflect.Type, encoded func(reflect.Type) (json.RawMessage, error)) (*Contract, error) {
+func FromType(t, kwargs reflect.Type, form *generated.Form, encoded func(reflect.Type) (json.RawMessage, error)) (*Contract, error) {
 	schemaOf := func(t reflect.Type, received bool) (*schema, error) {
 		data, err := encoded(t)
 		if err != nil {
 			return nil, err
 		}
 		s, err := parseSchema(data)
-		(&annotator{received, make(map[reflect.Type]*schema)}).annotate(s, t)
+		(&annotator{received, form, make(map[reflect.Type]*schema)}).annotate(s, t)
 		return s, err
 	}
 	values := valuesOf(t)
@@ -99,6 +99,7 @@ func valueOf(t reflect.Type) value {
 // or recursive, and which fields are pointers, and so optional.
 type annotator struct {
 	received  bool                     // the stub decodes the value
+	form      *generated.Form          // may be nil
 	enclosing map[reflect.Type]*schema // the types around the current one
 }
 
@@ -110,7 +111,7 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	switch outer, own := a.enclosing[t], marshaler.Of(t); {
+	switch outer, own := a.enclosing[t], a.form.Methods(t); {
 	case outer != nil && s.opaque(): // makes the schema cyclic; a comparison ends with the provider's, which is finite
 		*s = *outer
 		if s.Type = slices.DeleteFunc(slices.Clone(s.Type), func(kind string) bool { return kind == "null" }); nilable {
@@ -136,7 +137,7 @@ func (a *annotator) annotateParts(s *schema, t reflect.Type) {
 	case reflect.Map:
 		a.annotate(s.Additional, t.Elem())
 	case reflect.Struct:
-		for _, f := range codec.Fields(t) {
+		for _, f := range a.form.Fields(t) {
 			if i := slices.Index(s.Required, f.Key); i >= 0 && f.Type.Kind() == reflect.Pointer {
 				s.Required = slices.Delete(s.Required, i, i+1)
 				s.pointerFields = append(s.pointerFields, f.Key)

@@ -1,0 +1,48 @@
+package invoke
+
+import (
+	"slices"
+
+	"github.com/mpreg/mpreg/internal/generated"
+	"github.com/mpreg/mpreg/internal/rpcerr"
+)
+
+// checkGenerated refuses a call if only one side has generated code and the other would lose something, if their versions of it
+// conflict, or if the caller may not see its hidden fields. It runs before interceptors, which may answer from a cache.
+func (c *Call) checkGenerated() *rpcerr.Error {
+	m, description := c.fn.Typed.Method(), c.cmd.Method
+	if m == nil {
+		if generated.DemandsGenerated(description) {
+			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
+				"the caller's generated code sends hidden fields or expects changes to arguments, which this provider would drop; "+
+					"register it with the same generated code")
+		}
+		return nil
+	}
+	if headers := c.job.Request.Headers; headers["mpreg.call.output"]+headers["mpreg.call.bare"] != "" {
+		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
+			`the caller's generated code expects mirror types; run "go generate" for it, as docs/UPGRADING.md describes`)
+	}
+	if m.Hidden && !c.job.Trusts(c.cmd) && !c.grantsHiddenFields() {
+		return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
+			"the function carries fields that JSON hides, so it serves only nodes that have its generated code; for other callers, "+
+				"list %q without a wildcard in the access file, or register it with mpreg.GrantHiddenFields", m.Name)
+	}
+	if conflict := m.ConflictWith(description); conflict != "" {
+		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "the provider has another version of the method: %s", conflict)
+	}
+	return nil
+}
+
+func (c *Call) grantsHiddenFields() bool {
+	name := c.job.Origin.Identity.Name
+	return slices.Contains(c.fn.Grantees, "*") || name != "" && slices.Contains(c.fn.Grantees, name)
+}
+
+// Changes returns what the latest attempt on this node has changed in the arguments; see [wire.Response.Changes].
+func (c *Call) Changes() string {
+	if changes := c.changes.Load(); changes != nil {
+		return *changes
+	}
+	return ""
+}
