@@ -36,7 +36,7 @@ func TestSizer(t *testing.T) {
 		{cycle, 6},
 	} {
 		got := int64(-1)
-		if size := newSizer(reflect.TypeOf(tt.value), maxSizeDepth); size != nil {
+		if size := newSizer(reflect.TypeOf(tt.value), nil, maxSizeDepth); size != nil {
 			got = size(reflect.ValueOf(tt.value))
 		}
 		if got != tt.want {

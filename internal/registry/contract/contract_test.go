@@ -28,7 +28,7 @@ func describe(t *testing.T, typ reflect.Type) *contract.Description {
 
 func fromType(t *testing.T, stub reflect.Type) *contract.Contract {
 	t.Helper()
-	c, err := contract.FromType(stub, reflect.TypeFor[mpreg.Kwargs](), func(typ reflect.Type) (json.RawMessage, error) {
+	c, err := contract.FromType(stub, reflect.TypeFor[mpreg.Kwargs](), nil, func(typ reflect.Type) (json.RawMessage, error) {
 		return describe(t, reflect.FuncOf(nil, []reflect.Type{typ}, false)).Result, nil
 	})
 	if err != nil {
