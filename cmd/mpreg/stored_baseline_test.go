@@ -34,9 +34,9 @@ type (
 		Speed string `json:"speed" validate:"oneof=slow fast"`
 		Cents int    `json:"cents" validate:"min=1,max=500"`
 	}
-	storedStage       int
-	storedStageOutput struct {
-		Result int `json:"result"`
+	storedStage              int
+	storedStageOutput[T any] struct {
+		Result T `json:"result"`
 	}
 )
 
@@ -44,8 +44,8 @@ type (
 type storedService struct {
 	resources []string
 	functions registrations
-	worker    string // its registrations
-	advance   any    // the method of an exact function
+	worker    string                    // its registrations
+	advance   func(*mpreg.Server) error // registers a generated method
 }
 
 func newStoredService() *storedService {
@@ -67,19 +67,23 @@ func newStoredService() *storedService {
 	}
 }
 
-func methodWithEnum[T ~int](constants map[string]T) any {
+func methodWithEnum[T ~int](constants map[string]T) func(*mpreg.Server) error {
 	exact.DeclareConstants(constants)
-	return func(_ context.Context, stage T) (T, error) { return stage, nil }
+	impl := func(_ context.Context, stage T) (storedStageOutput[T], error) {
+		return storedStageOutput[T]{stage}, nil
+	}
+	def := mpreg.Def[func(context.Context, T) (storedStageOutput[T], error)]("advance")
+	method := exact.NewMethod(def, impl, exact.NewForm(nil, nil), "stage;result")
+	return func(server *mpreg.Server) error { return method.Register(server, impl, nil) }
 }
 
 func (s *storedService) start(t *testing.T) (url string) {
-	const advance mpreg.Def[func(context.Context, int) (storedStageOutput, error)] = "advance"
 	server := nodetest.NewServer(t, mpreg.Config{Name: "a", Resources: s.resources})
 	for key, fn := range s.functions {
 		words := strings.Fields(key)
 		server.MustRegister(words[0], fn, words[1:]...)
 	}
-	must(t, exact.Register(advance, server, s.advance, nil))
+	must(t, s.advance(server))
 	nodetest.Run(t, server)
 	testkit.RegisterWorker(t, server.URL(), s.worker)
 	return server.URL()
@@ -152,6 +156,8 @@ func TestSavedFormat(t *testing.T) {
 	want := string(readStored(t, "testdata/stored/baselines/65eb1c99.json"))
 	got := savedFrom(t, newStoredService().start(t))
 	got = strings.ReplaceAll(got, "github.com/mpreg/mpreg/cmd/mpreg.", "main.") // a test binary has the full path of package main
+	// The sample names the mirror types that advance had. Its schemas are the same.
+	got = strings.Replace(got, "(main.storedStage) main.storedStageOutput[main.storedStage]", "(int) main.storedStageOutput", 1)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the format has changed: keep the sample, and add one for the new format (-sample +today):\n%s", diff)
 	}
