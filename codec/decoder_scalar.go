@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/big"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/marshaler"
@@ -67,7 +68,7 @@ func (d *decoder) setBytes(it *item, v reflect.Value) bool {
 		return false
 	}
 	if v.Kind() == reflect.Slice {
-		v.SetBytes(content)
+		v.SetBytes(slices.Clip(content))
 		return true
 	}
 	return len(content) == v.Len() && copy(v.Bytes(), content) == v.Len()

@@ -92,7 +92,7 @@ func (d *decoder) rawMessage(t *target, i int, v reflect.Value) (int, error) {
 		if jsontext.HasMarks(text[len(bytes.TrimRight(text, " \t\r\n")):]) {
 			text = text[:0]
 		}
-		v.SetBytes(append([]byte{}, text...))
+		v.SetBytes(slices.Clip(append([]byte{}, text...)))
 		return end, nil
 	case d.item(i).kind == itemNull:
 		v.SetZero()

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 	"reflect"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext/packed"
@@ -125,7 +126,7 @@ func (d *typedJSONDecoder) block(t *target, i, depthLeft int, v reflect.Value) i
 	floats, _ := t.numbers.(blockLoops)
 	switch around := [2]byte{d.data[i], d.data[end]}; {
 	case t.bytes && b.Kind == packed.Bytes && around == [2]byte{'"', '"'}:
-		v.SetBytes(bulk.Clone(b.Content))
+		v.SetBytes(slices.Clip(bulk.Clone(b.Content)))
 	case floats != nil && around == [2]byte{'[', ']'} && depthLeft > 0 && v.Len() == 0 && floats.decodeBlock(b, v):
 	default:
 		return -1

@@ -70,6 +70,7 @@ func (d *typedJSONDecoder) elements(t *target, i, depthLeft int, v reflect.Value
 	if i < 0 {
 		v.SetZero()
 	}
+	v.SetCap(v.Len())
 	return i
 }
 

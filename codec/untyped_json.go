@@ -3,6 +3,7 @@ package codec
 import (
 	"errors"
 	"reflect"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/jsontext"
@@ -120,7 +121,7 @@ func (p *jsonParser) value(i, depthLeft int) (any, int) {
 			s = append(s, x)
 			return end
 		})
-		return s, end
+		return slices.Clip(s), end
 	case 't':
 		return true, jsontext.SkipWord(p.data, i, "true")
 	case 'f':
