@@ -157,6 +157,25 @@ func (f *Form) Types(roots ...reflect.Type) (all []reflect.Type) {
 	return all
 }
 
+// Disagreement returns a type within both got and want whose hidden parts only one of f and other has, or nil. Either may be nil.
+func (f *Form) Disagreement(other *Form, got, want reflect.Type) reflect.Type {
+	if !f.SendsHidden() && !other.SendsHidden() {
+		return nil
+	}
+	isLost := func(o omission) bool {
+		isAccepted := f.Accepts(o.owner, o.subject) || other.Accepts(o.owner, o.subject)
+		return !isAccepted && f.Sends(o.owner, o.subject) != other.Sends(o.owner, o.subject)
+	}
+	wanted := other.Types(want)
+	for _, t := range f.Types(got) {
+		differs := f.Sends(t, "") != other.Sends(t, "") || t.Kind() == reflect.Struct && slices.ContainsFunc(omissionsOf(t), isLost)
+		if differs && slices.Contains(wanted, t) {
+			return t
+		}
+	}
+	return nil
+}
+
 // inspect reports whether the types carry anything that their public JSON hides. It fails if they would lose something that
 // the generator has not seen.
 func (f *Form) inspect(types ...reflect.Type) (hidden bool, err error) {
