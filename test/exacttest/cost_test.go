@@ -14,32 +14,26 @@ import (
 )
 
 type (
-	point       struct{ X, Y int }
-	pointMirror struct {
-		X int `json:"x"`
-		Y int `json:"y"`
+	point  struct{ X, Y int }
+	points = iter.Seq2[point, error]
+
+	echoer interface {
+		List(ctx context.Context, list []*point) ([]*point, error)
+		Stream(ctx context.Context, in points) points
 	}
-	pointsOutput struct {
-		Result  []*pointMirror `json:"result"`
-		Arg1    []*pointMirror `json:"arg1,omitzero" mpreg:"readonly"`
-		Changed [][]string     `json:"changed,omitzero"`
-	}
-	pointMirrors = func(yield func(pointMirror, error) bool)
-	points       = iter.Seq2[point, error]
 )
 
 // A copy would allocate each point once more, and a reflective call would allocate for each item.
 func TestValuesAreNeitherCopiedNorCalledReflectively(t *testing.T) {
-	const (
-		echoList   mpreg.Def[func(context.Context, []*pointMirror) (pointsOutput, error)] = "list"
-		echoStream mpreg.Def[func(context.Context, pointMirrors) pointMirrors]            = "stream"
-		n                                                                                 = 1000
-	)
+	const n = 1000
+	form := exact.NewForm(nil, nil)
+	echoList := exact.NewMethod(mpreg.Def[func(context.Context, []*point) ([]*point, error)]("list"), echoer.List, form, "list-;result")
+	echoStream := exact.NewMethod(mpreg.Def[func(context.Context, points) points]("stream"), echoer.Stream, form, "in;result")
 	exact.DeclareItem[point]()
 	server := mpregtest.NewCluster(t, 1).Node(0).Server()
 	testkit.Must(t, errors.Join(
-		exact.Register(echoList, server, func(_ context.Context, list []*point) ([]*point, error) { return list, nil }, nil),
-		exact.Register(echoStream, server, func(_ context.Context, in points) points { return in }, nil)))
+		echoList.Register(server, func(_ context.Context, list []*point) ([]*point, error) { return list, nil }, nil),
+		echoStream.Register(server, func(_ context.Context, in points) points { return in }, nil)))
 	ctx := mpreg.NewContext(t.Context(), server.Client())
 	list := make([]*point, n)
 	for i := range list {
@@ -47,7 +41,7 @@ func TestValuesAreNeitherCopiedNorCalledReflectively(t *testing.T) {
 	}
 	perPoint := allocs.PerRun(t, 5, func() {
 		var result []*point
-		testkit.Must(t, exact.Call(ctx, echoList, nil, []any{&list}, &result))
+		testkit.Must(t, echoList.Call(ctx, nil, []any{&list}, &result))
 	}) / n
 	if perPoint > 2.5 {
 		t.Errorf("a point in a list takes %.1f allocations, want one for each direction", perPoint)
@@ -58,7 +52,7 @@ func TestValuesAreNeitherCopiedNorCalledReflectively(t *testing.T) {
 				yield(*p, nil)
 			}
 		}, nil
-		testkit.Must(t, exact.Call(ctx, echoStream, nil, []any{&in}, &out))
+		testkit.Must(t, echoStream.Call(ctx, nil, []any{&in}, &out))
 		for _, err := range out {
 			testkit.Must(t, err)
 		}

@@ -7,4 +7,5 @@
 //	go test ./cmd/mpreggen -run TestOracleIsCurrent -oracle.update
 //
 // To try other types, add a flag such as -oracle.seed=2 and test this package. Then run the command again without that flag.
+// To try more values, test this package with a flag such as -oracle.scale=20. With -v, the tests log why calls fail.
 package exacttest

@@ -60,4 +60,10 @@ var graphCases = []graphCase{
 	newGraphCase("Source18", RegisterSource18, RegisterSink18, Source18Client{}, Sink18Client{}, definitions{
 		Source18Make.Add, Source18List.Add, Source18Watch.Add, Sink18Edit.Add, Sink18Merge.Add, Sink18Drain.Add, Sink18Pack.Add, Sink18Unpack.Add,
 	}),
+	newGraphCase("Source19", RegisterSource19, RegisterSink19, Source19Client{}, Sink19Client{}, definitions{
+		Source19Make.Add, Source19List.Add, Source19Watch.Add, Sink19Edit.Add, Sink19Merge.Add, Sink19Drain.Add, Sink19Pack.Add, Sink19Unpack.Add,
+	}),
+	newGraphCase("Source20", RegisterSource20, RegisterSink20, Source20Client{}, Sink20Client{}, definitions{
+		Source20Make.Add, Source20List.Add, Source20Watch.Add, Sink20Edit.Add, Sink20Merge.Add, Sink20Drain.Add, Sink20Pack.Add, Sink20Unpack.Add,
+	}),
 }

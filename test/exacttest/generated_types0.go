@@ -2,346 +2,354 @@
 
 package exacttest
 
+type Named5 map[Status]string
 type Struct3 struct {
-	F0 float64     `json:"f1"`
-	F1 Box[Secret] `json:",omitzero"`
-	F2 Level       `json:",omitempty"`
-}
-type Struct2 struct {
-	*Struct3 `json:"f1"`
+	F4 Named5 `json:",omitzero"`
 }
 type Struct1 struct {
-	F0 []Struct2 ``
+	F2 *Struct3 `json:"kF2,omitempty"`
 }
-type Named4 *map[int]*Time
-type Named5 map[int][]float64
-type Named7 map[ID]*chan int
-type Named8 map[Secret]Duration
-type Named9 *[]Named8
-type Named10 map[int]map[ID]int8
+type embedded10 struct {
+	F11 ID ``
+}
+type Struct8 struct {
+	embedded10 `json:",omitzero"`
+}
+type Named13 map[ID][]float64
 type Struct6 struct {
-	F0    *Named7 `json:",omitempty"`
-	F1    Named9  `json:"-,"`
-	F2    Named10 `json:",omitempty"`
-	lock3 Mutex   `json:",omitempty"`
+	F7  Struct8 `cbor:"-"`
+	F12 Named13 ``
 }
-type Embedded12 struct {
-	F0    Box[Secret] `json:",string"`
-	lock1 Mutex       `json:",string"`
-	F2    float32     `cbor:"-"`
+type Named16 map[Status]*chan int
+type Struct14 struct {
+	F15 Named16 ``
 }
-type Named13 map[ID]ID
-type Named14 map[Secret]SecretBytes
-type Struct11 struct {
-	Embedded12 `json:"-"`
-	F1         *Struct11 `json:"f1"`
-	F2         Named13   `json:",omitzero"`
-	F3         Named14   `json:"-,"`
-}
-type Struct15 struct {
-	F0 map[ID]Level ``
-}
-type Named16 [][]float64
-type Named18 [][]byte
-type Struct20 struct {
-	F0 Duration ``
-}
+type Named17 map[Level]map[string]Secret
 type Struct19 struct {
-	F0    []byte     ``
-	lock1 Mutex      `json:"-,"`
-	F2    map[ID]any `json:",string"`
-	F3    Struct20   `json:",omitempty"`
+	F0 map[Color]uint64 `json:"-"`
 }
-type Struct17 struct {
-	F0 [][]Named18 `json:"-,"`
-	F1 []Struct19  `json:",omitempty"`
-	F2 bool        `json:"-"`
+type Struct18 struct {
+	F0 Struct19 `json:"kF0,omitempty"`
 }
-type Struct22 struct {
-	F0 Number `json:"F0"`
+type Named21 []Secret
+type Named22 map[Color]IP
+type Struct20 struct {
+	F0 Named21              `json:"kF0,omitempty"`
+	F1 Named22              `json:"kF1,omitempty"`
+	F2 *Struct20            `json:"f1"`
+	F3 map[Addr][]Shadowing `json:"F0"`
 }
-type Struct21 struct {
-	F0 Level      `json:"-,"`
-	F1 []Struct22 `json:"-"`
-}
-
-func (*Struct21) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct25 struct {
-	F0 RawMessage     `json:"F0"`
-	F1 map[string]any `json:"f1"`
-	F2 bool           ``
-	F3 func()         `cbor:"-"`
-}
-type Named27 map[string]Addr
-type Struct28 struct {
-	F0 Time `json:"-"`
-	F1 Addr `json:"-,"`
-	F2 ID   `json:",string"`
-}
-
-func (*Struct28) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Embedded26 struct {
-	F0 Named27  `json:"-,"`
-	F1 Struct28 ``
-	F2 Addr     `json:",omitempty"`
-}
-type Struct24 struct {
-	F0         map[string]Struct25 `json:",omitempty"`
-	Embedded26 `json:"f1"`
-}
-
-func (*Struct24) MarshalJSON() ([]byte, error) { return mask, nil }
-
 type Struct23 struct {
-	F0 Struct24 `json:",omitzero"`
+	F24 []byte `cbor:"-"`
 }
-type Struct30 struct {
-	F0    []Tree           `json:",omitzero"`
-	F1    *chan int        ``
-	F2    []map[string]any `json:"F0"`
-	lock3 Mutex            `json:"-"`
+type Struct27 struct {
+	F28 BigInt `json:"kF28,omitempty"`
 }
-type Struct29 struct {
-	F0 map[string]map[string]ID ``
-	F1 Struct30                 ``
-	F2 chan int                 `json:",omitempty"`
-	F3 BigInt                   `json:"-"`
-}
-
-func (*Struct29) MarshalJSON() ([]byte, error) { return mask, nil }
-
 type Struct32 struct {
-	lock0 Mutex `json:"-,"`
+	F33 []URL ``
 }
-
-func (*Struct32) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct31 struct {
-	F0 map[int]map[string]any `json:",omitempty"`
-	F1 *Struct32              ``
-}
-type Named34 map[int]int8
-type Named35 *Named34
-type Struct33 struct {
-	F0    Named35 `json:"-"`
-	lock1 Mutex   `json:"-"`
-	F2    BigInt  `cbor:"-"`
-}
-type Struct36 struct {
-	F0 *Struct36 ``
+type Struct25 struct {
+	F26 Struct27                  ``
+	F29 Time                      `json:",omitempty"`
+	F30 map[Status]map[string]any `cbor:"-"`
+	F31 Struct32                  `json:",omitzero"`
 }
 type embedded39 struct {
-	lock0 Mutex  `cbor:"-"`
-	F1    Number ``
-}
-type Struct40 struct {
-	F0 map[string]any `json:"-"`
-}
-
-func (*Struct40) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type embedded38 struct {
-	embedded39 ``
-	F1         Struct40 `json:",omitempty"`
+	F40 Tree             `json:",omitempty"`
+	F41 []map[string]any `json:",omitzero"`
 }
 type Struct37 struct {
-	embedded38 `json:"-,"`
-	F1         Number               `cbor:"-"`
-	F2         map[string][2]Number ``
-}
-type embedded43 struct {
-	lock0 Mutex `json:"-,"`
-	F1    URL   `json:",omitzero"`
-}
-type Named44 *[]byte
-type Struct45 struct {
-	F0 map[float64]int ``
-}
-type Struct42 struct {
-	embedded43 `json:",string"`
-	F1         map[Secret]Named44 `json:"-,"`
-	F2         *map[string]any    `json:",omitempty"`
-	F3         Struct45           `cbor:"-"`
+	embedded39 `json:",string"`
+	lock1      Mutex ``
 }
 type Struct46 struct {
-	F0 Addr `json:"f1"`
+	F47 ID `json:"kF47,omitempty"`
 }
-type Struct41 struct {
-	F0        Struct42 `json:"-"`
-	*Struct46 ``
+type Struct44 struct {
+	F45 Struct46         `cbor:"-"`
+	F48 map[string][2]ID ``
 }
-type Struct47 struct {
-	F0 Duration `json:"-"`
+type Struct34 struct {
+	F35 chan int `json:",omitempty"`
+	F36 Struct37 `json:",omitempty"`
+	F43 Struct44 `json:",string"`
 }
-
-func (*Struct47) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named49 map[Secret]Box[Secret]
-type Struct48 struct {
-	F0 **Named49 `json:"-,"`
-}
+type Named54 map[int]Duration
 type Struct51 struct {
-	F0 RawMessage `json:",omitempty"`
-	F1 string     `json:"f1"`
-	F2 Number     `json:"-"`
-	F3 Tree       `json:",omitempty"`
+	F52 float32 ``
+	F53 Named54 ``
+	F55 Date    `json:",omitzero"`
 }
-
-func (*Struct51) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named52 []Level
-type Struct50 struct {
-	F0 Struct51      `cbor:"-"`
-	F1 int           `cbor:"-"`
-	F2 Named52       `json:"f1"`
-	F3 map[ID]BigInt `json:"F0"`
-}
-type Struct54 struct {
-	F0 float64 `json:"F0"`
-	F1 float64 `json:"F0"`
-}
-
-func (*Struct54) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct57 struct {
-	F0 Level ``
-	F1 bool  ``
-}
-
-func (*Struct57) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct58 struct {
-	F0 Tree   `json:",omitzero"`
-	F1 []byte `json:",omitzero"`
-	F2 Secret `json:",string"`
-	F3 ID     `json:"-"`
-}
-type Struct56 struct {
-	*Struct57 `json:",string"`
-	F1        Struct58 `json:"-"`
-}
-type Struct60 struct {
-	lock0 Mutex       `cbor:"-"`
-	lock1 Mutex       ``
-	F2    Tree        `json:",string"`
-	F3    Box[Secret] `json:",omitzero"`
-}
-
-func (*Struct60) MarshalJSON() ([]byte, error) { return mask, nil }
-
 type Struct59 struct {
-	F0 []Time      `json:",string"`
-	F1 Struct60    ``
-	F2 SecretBytes `json:",omitempty"`
-	F3 Level       ``
-}
-type Struct55 struct {
-	F0 Struct56 ``
-	F1 Struct59 `json:",string"`
-	F2 Duration `json:",omitempty"`
-}
-type Struct53 struct {
-	F0 BigInt              `json:"f1"`
-	F1 Level               `json:",omitzero"`
-	F2 map[Secret]Struct54 `json:"F0"`
-	F3 Struct55            `json:",omitempty"`
-}
-type Struct61 struct {
-	F0 []*Duration `cbor:"-"`
-}
-type Named63 map[string]*[2]Addr
-type Struct62 struct {
-	F0 Named63 ``
+	F60 string `cbor:"-"`
+	F61 []byte ``
+	F62 Tree   ``
+	F63 bool   `json:",string"`
 }
 type Struct67 struct {
-	F0    Box[Secret] `json:"f1"`
-	lock1 Mutex       `json:"-"`
-	F2    Time        `json:"-"`
+	F68 Settings  `cbor:"-"`
+	F69 *Struct67 `json:"kF69,omitempty"`
+	F70 uint64    `json:",omitzero"`
 }
-
-func (*Struct67) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named68 [2]URL
-type Struct66 struct {
-	F0        map[ID]bool `json:"-"`
-	*Struct67 `cbor:"-"`
-	F2        Named68 `json:"F0"`
+type Embedded57 struct {
+	F58 Struct59         ``
+	F64 []map[string]any `json:",omitzero"`
+	F65 map[Color]Date   `json:",string"`
+	F66 Struct67         ``
 }
-
-func (*Struct66) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Embedded65 struct {
-	F0 Struct66 `json:",string"`
+type Struct72 struct {
+	F73 map[string]float64 ``
+	F74 NullTime           ``
 }
-
-func (*Embedded65) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named69 [2]ID
-type Named70 []RawMessage
-type Struct64 struct {
-	Embedded65 `json:"F0"`
-	F1         map[string]*Named69           `json:"-,"`
-	F2         [2]Named70                    ``
-	F3         map[Secret]map[string]float64 `json:",string"`
+type Struct49 struct {
+	*Struct51  `cbor:"-"`
+	Embedded57 ``
+	*Struct72  `json:",omitzero"`
 }
-type Named72 *float32
-type Struct71 struct {
-	F0    Named72  `json:"F0"`
-	lock1 Mutex    `json:",omitzero"`
-	F2    []Addr   ``
-	F3    []uint64 `json:"F0"`
-}
-type Named73 map[string]Struct71
-type Struct74 struct {
-	F0 URL     `json:"F0"`
-	F1 float64 `json:"f1"`
-}
+type Named76 map[Secret]map[Color]map[string]Color
 type Struct75 struct {
-	F0 Tree ``
-}
-type Embedded77 struct {
-	F0 int8   `json:"f1"`
-	F1 uint64 `cbor:"-"`
-}
-type Embedded78 struct {
-	F0 RawMessage `json:"-"`
-}
-type Struct76 struct {
-	F0         *Struct76 `json:",omitempty"`
-	Embedded77 ``
-	F2         int `json:",omitzero"`
-	Embedded78 `json:",omitzero"`
+	F0 *Struct75 `cbor:"-"`
+	F1 Named76   `json:"-,"`
 }
 
-func (*Struct76) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct75) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct79 struct {
-	lock0 Mutex `cbor:"-"`
+type Struct77 struct {
+	F0     *float64 `json:"f1"`
+	Status `cbor:"-"`
+	F2     []NullTime `cbor:"-"`
 }
-
-func (*Struct79) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct81 struct {
-	F0 Level    ``
-	F1 uint64   `json:"f1"`
-	F2 uint64   `json:"F0"`
-	F3 Duration ``
+type Struct78 struct {
+	F0 map[string]any `json:",string"`
+	F1 RawMessage     `json:"-"`
 }
-
-func (*Struct81) MarshalJSON() ([]byte, error) { return mask, nil }
-
+type Named79 *Duration
 type Struct80 struct {
-	F0 [][]map[ID]Addr             `cbor:"-"`
-	F1 map[int]map[Secret]Struct81 `json:",omitempty"`
-	F2 []error                     ``
-	F3 RawMessage                  `json:",omitempty"`
+	F81 *Struct80 `json:",string"`
 }
-type Struct83 struct {
-	F0 float64   `json:"f1"`
-	F1 Tree      ``
-	F2 *Struct83 `cbor:"-"`
-	F3 *Struct83 `json:",string"`
+type Struct88 struct {
+	F89 any  ``
+	F90 Date ``
+	F91 Addr `json:",string"`
 }
-type Named84 map[ID]map[Secret]Struct83
+type Embedded86 struct {
+	F87 Struct88 `json:",string"`
+	F92 float32  `json:",omitzero"`
+}
+type Embedded84 struct {
+	Embedded86 ``
+	F93        [2][]byte                  `json:",string"`
+	F94        map[Status]map[int]float64 ``
+}
+type Struct96 struct {
+	F97 *Struct96  `json:",omitempty"`
+	F98 RawMessage `json:",omitzero"`
+}
+type Named99 *map[Color]Struct96
+type Named101 map[string][]Settings
+type Struct82 struct {
+	Embedded84 ``
+	F95        Named99  `json:",omitzero"`
+	F100       Named101 `json:",omitzero"`
+	F102       Time     ``
+}
+type Embedded105 struct {
+	F106 func() `json:"kF106,omitempty"`
+}
+type Struct103 struct {
+	Embedded105 ``
+}
+type Embedded110 struct {
+	F111 *[]float64 `cbor:"-"`
+	F112 [][][]byte `json:"kF112,omitempty"`
+}
+type Named116 []int8
+type embedded114 struct {
+	F115 map[ID]Named116 `json:",omitempty"`
+}
+type Struct107 struct {
+	F108        float32 `json:",string"`
+	Embedded110 `cbor:"-"`
+	embedded114 `json:",omitempty"`
+}
+type Struct118 struct {
+	F0   IP `json:",string"`
+	Time `json:",omitempty"`
+	F2   Event  `json:",string"`
+	F3   Secret ``
+}
+type Struct119 struct {
+	F0 map[Addr]IP     `json:"-"`
+	F1 map[int]float32 `json:"-"`
+}
+type Struct117 struct {
+	F0 map[Secret]map[Secret]Struct118 ``
+	F1 []Struct119                     ``
+}
+type Struct120 struct {
+	F0 string `json:"kF0,omitempty"`
+	F1 []byte `json:"kF1,omitempty"`
+}
+
+func (*Struct120) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Struct123 struct {
+	F0 Date  `json:"F0"`
+	F1 Level `json:",omitzero"`
+}
+type Named125 []RawMessage
+type Struct124 struct {
+	F0 map[Addr]SecretBytes `cbor:"-"`
+	F1 *map[string]any      `json:",omitzero"`
+	F2 func()               `json:"kF2,omitempty"`
+	F3 Named125             `json:"f1"`
+}
+type embedded127 struct {
+	F0 Settings `json:",omitempty"`
+}
+type Struct126 struct {
+	F0          Date            `json:",omitempty"`
+	F1          *map[string]any `cbor:"-"`
+	embedded127 `json:"f1"`
+}
+type Struct122 struct {
+	F0         []Struct123 `json:",omitzero"`
+	*Struct124 `cbor:"-"`
+	F2         Struct126 `json:",string"`
+}
+
+func (*Struct122) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Struct121 struct {
+	F0 *bool     `json:",string"`
+	F1 URL       `json:"-"`
+	F2 Struct122 ``
+}
+type Named129 map[Status]*Duration
+type Struct131 struct {
+	F0     float64 `json:"-,"`
+	Status `json:"F0"`
+	F2     float64 `json:"-,"`
+}
+
+func (*Struct131) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Struct132 struct {
+	F0 float32   `json:"f1"`
+	F1 string    `json:",omitempty"`
+	F2 Shadowing `json:"-"`
+}
+type embedded130 struct {
+	F0 Struct131 `json:"-,"`
+	F1 Struct132 `json:",omitempty"`
+}
+type Struct128 struct {
+	F0          map[Secret]Box[Secret] ``
+	F1          Named129               `json:",string"`
+	embedded130 `json:"kF2,omitempty"`
+}
+
+func (*Struct128) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Named135 map[string]map[int][2]Tree
+type Named137 []map[string]float32
+type Named139 []Addr
+type Struct133 struct {
+	F134 Named135    `json:",omitzero"`
+	F136 [2]Named137 `json:",string"`
+	F138 Named139    `json:",omitzero"`
+}
+type Struct142 struct {
+	F143 []byte     ``
+	F144 RawMessage ``
+	F145 Tree       `cbor:"-"`
+	F146 any        `cbor:"-"`
+}
+type Named147 map[int]Struct142
+type Named148 *Named147
+type Embedded152 struct {
+	F153 Time    ``
+	F154 float32 `cbor:"-"`
+	F155 Opaque  ``
+	F156 int8    `json:"kF156,omitempty"`
+}
+type Struct150 struct {
+	Embedded152 ``
+	F157        IP ``
+}
+type Struct160 struct {
+	F161 RawMessage `json:",string"`
+	F162 []Number   `json:",omitzero"`
+}
+type Struct140 struct {
+	F141       Named148         ``
+	F149       map[ID]Struct150 ``
+	F158       Date             `json:",omitempty"`
+	*Struct160 `json:"kF159,omitempty"`
+}
+type Named163 map[ID]map[string]NullTime
+type Named164 map[ID]Named163
+type Struct165 struct {
+	F0     Status `json:",omitzero"`
+	Status `json:",string"`
+	F2     ID `json:"F0"`
+}
+type Struct168 struct {
+	F0 Shadowing  `json:"-,"`
+	F1 RawMessage ``
+	F2 NullTime   `cbor:"-"`
+}
+type Struct167 struct {
+	F0   Struct168 `json:",omitzero"`
+	Time `json:",omitempty"`
+	F2   Secret   `json:"-"`
+	F3   Settings `json:",string"`
+}
+type Struct166 struct {
+	F0 map[int]Struct167 `json:"-"`
+}
+type Struct169 struct {
+	F0 []byte      `json:"-,"`
+	F1 Box[Secret] ``
+	F2 Level       `json:"kF2,omitempty"`
+	F3 IP          ``
+}
+type Named170 map[Secret]*Struct169
+type Named173 map[ID]int
+type Struct172 struct {
+	F0 Named173   `json:",omitzero"`
+	F1 *Struct172 `cbor:"-"`
+	F2 IP         `json:",omitempty"`
+	F3 string     ``
+}
+type Struct171 struct {
+	*Struct172 `json:"-,"`
+	F1         URL `cbor:"-"`
+}
+type Struct176 struct {
+	F0 Date `json:"-,"`
+}
+type Struct177 struct {
+	F0 Secret   ``
+	F1 IP       `json:"-,"`
+	F2 NullTime ``
+	F3 Date     ``
+}
+type embedded175 struct {
+	F0 int8      `json:"-,"`
+	F1 Struct176 ``
+	F2 Struct177 `json:"kF2,omitempty"`
+}
+
+func (*embedded175) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Struct174 struct {
+	F0          Color `json:"-,"`
+	embedded175 ``
+	F2          URL `json:",string"`
+}
+type Named178 map[Addr]URL
+type Struct179 struct {
+	F180 complex128 ``
+	F181 int8       `json:",string"`
+}

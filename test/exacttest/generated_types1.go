@@ -2,369 +2,352 @@
 
 package exacttest
 
-type Struct82 struct {
+type Struct185 struct {
+	F186 map[ID]Tree `cbor:"-"`
+}
+type Struct182 struct {
+	F183       []*uint64 ``
+	*Struct185 ``
+}
+type Struct187 struct {
+	F188 ID `cbor:"-"`
+}
+type Named189 []map[Color]BigInt
+type Struct192 struct {
+	F0 Number         `json:",string"`
+	F1 [2]SecretBytes `json:",omitzero"`
+}
+type Struct191 struct {
+	F0 Struct192 `cbor:"-"`
+}
+type Embedded193 struct {
+	F0 Level `json:"F0"`
+}
+type Struct190 struct {
+	F0          Struct191 `json:"-"`
+	Embedded193 `json:"kF1,omitempty"`
+}
+type Named194 map[Level]map[Addr]map[string]uint64
+type Embedded197 struct {
+	F0 map[ID]Status `json:"-,"`
+}
+type Struct196 struct {
+	F0          map[Secret]Box[Secret] `json:"F0"`
+	Embedded197 `json:"-"`
+}
+type Embedded200 struct {
+	F0 Date `json:"f1"`
+	F1 ID   `json:",string"`
+}
+type Embedded199 struct {
+	Embedded200 `json:",omitzero"`
+	F1          []Tree `json:",omitzero"`
+	F2          []byte `json:"-"`
+}
+type Struct201 struct {
+	F0 *Settings  `json:"kF0,omitempty"`
+	F1 Settings   `json:"F0"`
+	F2 RawMessage `json:"F0"`
+}
+type Struct198 struct {
+	F0          Tree   ``
+	F1          Number `json:",omitempty"`
+	Embedded199 `json:",omitempty"`
+	F3          Struct201 `json:",string"`
+}
+
+func (*Struct198) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Struct195 struct {
+	*Struct196 `json:",omitzero"`
+	F1         map[Secret]Settings `json:",omitzero"`
+	F2         Struct198           ``
+}
+type Struct203 struct {
 	F0 map[string]any `cbor:"-"`
-	F1 Time           ``
-	F2 Named84        `json:",omitempty"`
+	F1 Status         `json:"-,"`
+	F2 Secret         `json:"kF2,omitempty"`
+	F3 Event          `json:"-,"`
 }
-type Named87 map[string]bool
-type Struct86 struct {
-	F0 Named87   `json:"-,"`
-	F1 *Struct86 `json:",omitempty"`
-	F2 URL       ``
-	F3 float32   ``
+type Struct202 struct {
+	F0         []RawMessage  `json:"-"`
+	F1         []Tree        `json:",omitzero"`
+	F2         [2]RawMessage `json:",omitzero"`
+	*Struct203 `json:"kF3,omitempty"`
 }
-type Struct89 struct {
-	F0 int    ``
-	F1 []byte `json:",string"`
+type Named204 *Struct202
+type embedded207 struct {
+	F208 *embedded207                  `cbor:"-"`
+	F209 *embedded207                  `json:"kF209,omitempty"`
+	F210 map[string]map[Color]Duration `json:",string"`
+}
+type embedded214 struct {
+	F215 *embedded214     ``
+	F216 map[int]NullTime ``
+	F217 bool             `json:",omitempty"`
+}
+type Named221 map[Addr][]int
+type Struct212 struct {
+	embedded214 `json:",string"`
+	F218        Color    `json:",omitempty"`
+	F219        Color    ``
+	F220        Named221 `cbor:"-"`
+}
+type embedded223 struct {
+	F224 []byte `json:",omitempty"`
+}
+type Struct205 struct {
+	embedded207 `json:",omitzero"`
+	F211        Struct212 `json:",omitempty"`
+	embedded223 `json:",omitempty"`
+}
+type Named225 *IP
+type Struct230 struct {
+	F231 Time       ``
+	F232 Duration   ``
+	F233 Duration   ``
+	F234 *Struct230 `json:"kF234,omitempty"`
+}
+type Named235 []Struct230
+type Struct226 struct {
+	F227 []int             `json:",string"`
+	F228 map[string]any    `json:",omitempty"`
+	F229 map[Addr]Named235 `json:",omitempty"`
+	F236 Number            `json:"kF236,omitempty"`
+}
+type Struct238 struct {
+	F0   *Struct238 `json:"-,"`
+	Time `json:"kF1,omitempty"`
+	F2   map[Addr][]string `json:"kF2,omitempty"`
+}
+type Struct237 struct {
+	F0 []byte                            `cbor:"-"`
+	F1 Struct238                         `json:"-"`
+	F2 *map[Secret]map[Color]Box[Secret] `json:"f1"`
+	F3 bool                              `json:"F0"`
 }
 
-func (*Struct89) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct237) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct88 struct {
-	F0        Addr `json:"f1"`
-	*Struct89 `json:",omitempty"`
-	F2        *Secret `json:"-,"`
+type Struct241 struct {
+	F0 Addr        `json:",omitzero"`
+	F1 Time        `json:"f1"`
+	F2 Box[Secret] `cbor:"-"`
+	F3 Tree        `json:"F0"`
 }
-type Struct85 struct {
-	F0 Struct86       `json:"f1"`
-	F1 map[string]any `json:",omitzero"`
-	F2 Struct88       `json:"-,"`
+type Struct240 struct {
+	F0 []Struct241 `json:"-"`
 }
-type Named91 *Secret
-type Struct90 struct {
-	F0 map[string][]Named91 `json:"f1"`
+type Struct239 struct {
+	F0 *Number   ``
+	F1 uint64    `cbor:"-"`
+	F2 Struct240 `json:",omitzero"`
 }
-type Named93 *int8
-type Struct92 struct {
-	F0 map[Secret]Level `json:",string"`
-	F1 Named93          ``
-	F2 map[string]int   ``
-}
-type Named94 []Struct92
-type Struct95 struct {
-	F0    *Struct95 `json:",omitempty"`
-	F1    ***Number `json:",string"`
-	lock2 Mutex     `json:",omitempty"`
-}
-type Struct97 struct {
-	F0 []byte `json:"f1"`
-	F1 Secret `json:"-"`
-	F2 Secret `json:"-,"`
-	F3 any    ``
+type Struct242 struct {
+	F0 Status `json:"f1"`
 }
 
-func (*Struct97) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct242) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct96 struct {
-	*Struct97 ``
+type Named243 map[Secret]Struct242
+type Struct246 struct {
+	F247 *Struct246 `json:",string"`
 }
-type Named100 map[int]SecretBytes
-type Struct99 struct {
-	F0 map[Secret]float32 `json:",string"`
-	F1 map[Secret]URL     `json:"f1"`
-	F2 [2]ID              ``
-	F3 Named100           `json:"f1"`
+type embedded251 struct {
+	F252 *Addr ``
 }
-type Struct98 struct {
-	F0 *Struct99                  `json:"f1"`
-	F1 Tree                       `cbor:"-"`
-	F2 []map[ID]map[string]Number `json:"f1"`
-	F3 bool                       `json:",omitzero"`
+type Struct249 struct {
+	embedded251 `json:",omitempty"`
+	F253        BigInt `json:"kF253,omitempty"`
+	F254        int8   `json:"kF254,omitempty"`
 }
-type Named102 [2]URL
-type Struct104 struct {
-	F0 float64 `json:"F0"`
-	F1 float32 `json:",omitempty"`
-	F2 Number  ``
-	F3 URL     `json:"F0"`
+type Struct244 struct {
+	F245 [2]Struct246 `json:",omitempty"`
+	F248 Struct249    `json:",omitempty"`
 }
-type Struct105 struct {
-	F0 Time       `json:"-,"`
-	F1 RawMessage `cbor:"-"`
-	F2 string     `json:",string"`
-	F3 Time       `json:"-"`
+type Named255 map[Color]Status
+type Named260 map[Status]IP
+type Struct258 struct {
+	F259 map[Color]Named260 ``
+	F261 *string            `json:",string"`
 }
-type Struct103 struct {
+type Struct256 struct {
+	*Struct258 ``
+}
+type Named263 map[ID]Time
+type Embedded265 struct {
+	F0 IP           `json:",omitempty"`
+	F1 *Embedded265 ``
+}
+type Struct264 struct {
+	Embedded265 `json:",string"`
+	F1          []Settings `json:"kF1,omitempty"`
+}
+type Struct266 struct {
+	F0 any    `json:",string"`
+	F1 Secret `json:"kF1,omitempty"`
+}
+type Struct262 struct {
+	F0 Named263            `json:",string"`
+	F1 []*Shadowing        ``
+	F2 Struct264           ``
+	F3 map[Color]Struct266 ``
+}
+type Struct268 struct {
+	F0 Level `json:"f1"`
+	F1 IP    `json:"-"`
+	F2 IP    `json:"f1"`
+	F3 bool  `json:",omitempty"`
+}
+
+func (*Struct268) MarshalJSON() ([]byte, error) { return mask, nil }
+
+type Named269 map[Addr][]Struct268
+type Struct270 struct {
+	F0 RawMessage `json:"-,"`
+}
+type Struct267 struct {
+	F0 *Struct267           `json:"kF0,omitempty"`
+	F1 Named269             `json:"F0"`
+	F2 map[Status]Struct270 `json:",omitempty"`
+}
+type Named271 map[ID]Number
+type Named272 map[Status]Named271
+type Named274 [][]byte
+type Named275 [][]string
+type Named276 map[Addr]URL
+type Struct273 struct {
+	F0 any                 `json:",omitzero"`
+	F1 Named274            ``
+	F2 Named275            `json:"kF2,omitempty"`
+	F3 map[Status]Named276 ``
+}
+type Struct279 struct {
+	F0 map[Level]Box[Secret] `json:",string"`
+	F1 any                   `cbor:"-"`
+}
+type Embedded278 struct {
+	*Struct279 `json:"F0"`
+}
+type Struct277 struct {
+	F0          Duration `json:",string"`
+	Embedded278 ``
+}
+type Named282 []*Number
+type Named287 map[string]int
+type embedded284 struct {
+	F285 IP           ``
+	F286 Named287     `json:",string"`
+	F288 *embedded284 ``
+}
+type Struct291 struct {
+	F292 **Status ``
+}
+type Struct280 struct {
+	F281        Named282 `json:",string"`
+	embedded284 ``
+	F289        *Struct280 `json:"kF289,omitempty"`
+	*Struct291  ``
+}
+type Named295 [2][]byte
+type Named299 map[string]IP
+type Struct297 struct {
+	F298 Named299 ``
+	F300 [2]any   `cbor:"-"`
+}
+type Struct293 struct {
+	F294 **Named295 `cbor:"-"`
+	F296 *Struct297 ``
+}
+type Struct301 struct {
+	F0 *Struct301 ``
+	F1 Status     ``
+}
+type Named302 []*Struct301
+type Embedded306 struct {
 	F0 RawMessage `json:"-"`
-	F1 Struct104  ``
-	F2 Struct105  `json:",string"`
-}
-type Struct108 struct {
-	F0 int8       `json:",string"`
-	F1 RawMessage `json:"F0"`
-	F2 string     ``
-	F3 int        `json:"F0"`
-}
-type Struct107 struct {
-	F0 Struct108 `cbor:"-"`
-}
-type embedded106 struct {
-	F0 Struct107        `json:",omitempty"`
-	F1 Level            `json:",omitzero"`
-	F2 *Opaque          `cbor:"-"`
-	F3 map[Secret]Level `json:",string"`
-}
-type Struct101 struct {
-	F0          Named102          `json:",omitzero"`
-	lock1       Mutex             `cbor:"-"`
-	F2          map[int]Struct103 `json:"f1"`
-	embedded106 ``
+	F1 Settings   `json:"-"`
+	F2 bool       `json:",omitempty"`
+	F3 Duration   ``
 }
 
-func (*Struct101) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Embedded306) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct109 struct {
-	F0 *uint64           `json:"-,"`
-	F1 map[Secret]uint64 `json:"-"`
+type Named307 map[Color]Shadowing
+type embedded305 struct {
+	Embedded306 ``
+	F1          Named307 `json:",omitzero"`
 }
-type Named112 map[Secret][]int
-type Struct111 struct {
-	F0 ID       `json:"-,"`
-	F1 ID       ``
-	F2 Named112 `json:",string"`
-	F3 Time     `json:"-"`
+type Struct308 struct {
+	F0 map[Level]int `json:",omitzero"`
 }
-
-func (*Struct111) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Embedded115 struct {
-	F0 Number ``
-	F1 URL    `cbor:"-"`
+type Struct304 struct {
+	embedded305 `json:"kF0,omitempty"`
+	F1          Struct308 `json:"f1"`
 }
-type Struct114 struct {
-	Embedded115 `json:"f1"`
+type Named310 []Status
+type Struct309 struct {
+	F0 Named310 `json:"F0"`
 }
-type Struct116 struct {
-	F0 any            `json:",omitzero"`
-	F1 map[string]any `json:"-,"`
-	F2 Tree           `cbor:"-"`
+type Struct303 struct {
+	*Struct304 `json:",omitzero"`
+	F1         Struct309 `json:"-,"`
 }
-type embedded113 struct {
-	*Struct114 ``
-	F1         []Struct116    `cbor:"-"`
-	F2         map[int]Number `json:",string"`
-	F3         []map[ID]Tree  `json:"-,"`
+type Struct311 struct {
+	F0    Box[Secret] ``
+	F1    bool        ``
+	F2    Date        `json:"-"`
+	lock3 Mutex       `json:",string"`
 }
-type Struct110 struct {
-	F0          Struct111 ``
-	embedded113 `json:"-,"`
+type Named312 map[Secret]map[string]Struct311
+type Struct313 struct {
+	F0 float32 `json:"f1"`
+	F1 BigInt  ``
 }
-
-func (*Struct110) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct118 struct {
-	lock0 Mutex      `json:"f1"`
-	F1    []Duration `json:"f1"`
-	F2    *Struct118 `json:",omitzero"`
-}
-type Struct117 struct {
-	F0 SecretBytes `json:"-,"`
-	F1 float64     `json:",omitempty"`
-	F2 Struct118   `json:"-,"`
+type Struct316 struct {
+	F0     RawMessage `json:"kF0,omitempty"`
+	Status `json:",omitzero"`
+	F2     Secret `json:"-"`
+	F3     bool   `json:"kF3,omitempty"`
 }
 
-func (*Struct117) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct316) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct121 struct {
-	F0 *Struct121 `json:"f1"`
-	F1 []string   `json:",omitempty"`
+type Struct315 struct {
+	F0 Struct316              `json:"-,"`
+	F1 float32                `json:",string"`
+	F2 map[string][2]NullTime `json:",string"`
 }
-type Struct120 struct {
-	*Struct121 `cbor:"-"`
-	F1         *complex128 ``
+type Named318 map[Addr][]Tree
+type Struct317 struct {
+	F0 string     `json:",string"`
+	F1 Named318   `json:"f1"`
+	F2 *Struct317 `json:"-,"`
 }
-type Struct119 struct {
-	F0 Struct120 `json:"-,"`
+type Struct319 struct {
+	F0 *Struct319      `json:",omitempty"`
+	F1 *Struct319      `json:"kF1,omitempty"`
+	F2 *Struct319      `json:",omitempty"`
+	F3 map[Addr][]byte `json:",omitempty"`
 }
-
-func (*Struct119) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named122 []map[int]Number
-type embedded125 struct {
-	F0 map[string]Box[Secret] `json:",omitempty"`
-	F1 string                 `json:"F0"`
-}
-type Named126 *map[string]any
-type embedded124 struct {
-	embedded125 `json:"-"`
-	F1          [2]Named126  `json:"f1"`
-	lock2       Mutex        `cbor:"-"`
-	F3          *embedded124 `json:",string"`
-}
-type Struct123 struct {
-	embedded124 `json:",string"`
-}
-type Struct127 struct {
-	F0 [2]URL `json:"f1"`
-}
-type Struct128 struct {
-	F0 map[ID]uint64 `json:"-,"`
-}
-type Struct130 struct {
-	F0 float64    `json:",string"`
-	F1 URL        `json:"f1"`
-	F2 float32    ``
-	F3 RawMessage `json:",omitempty"`
-}
-type Named131 map[ID]Struct130
-type Named133 map[string]any
-type Struct132 struct {
-	F0 Named133            `json:",omitempty"`
-	F1 map[int]Box[Secret] `cbor:"-"`
-	F2 Addr                `json:",string"`
-	F3 *Struct132          `json:",omitempty"`
-}
-type Struct129 struct {
-	F0 Named131     `cbor:"-"`
-	F1 *map[int]URL ``
-	F2 map[int]Time ``
-	F3 Struct132    `json:"-,"`
-}
-type Struct134 struct {
-	F0 [2]bool `json:",omitempty"`
-	F1 *[2]URL `json:"-,"`
+type Named320 map[Addr]Struct319
+type Struct322 struct {
+	F0 [][]byte           ``
+	F1 map[int]RawMessage `json:",string"`
+	F2 [2]Settings        `json:"-"`
+	F3 map[Secret]uint64  `json:"-"`
 }
 
-func (*Struct134) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct322) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct135 struct {
-	F0 URL `cbor:"-"`
+type Struct321 struct {
+	F0 [][][]byte `json:",omitzero"`
+	F1 *Struct321 `json:",string"`
+	F2 Struct322  `json:"f1"`
 }
-type Struct137 struct {
-	F0 ID     `cbor:"-"`
-	F1 BigInt `json:"F0"`
-	F2 URL    `cbor:"-"`
-	F3 bool   `json:"-"`
-}
-
-func (*Struct137) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Named138 map[ID][]Struct137
-type Struct139 struct {
-	F0 Duration `json:"f1"`
-}
-type Struct136 struct {
-	lock0 Mutex             `json:"F0"`
-	F1    Named138          `cbor:"-"`
-	F2    map[int]Struct139 ``
-}
-type Named140 map[string]Duration
-type Named141 map[int]Named140
-type Named143 []float64
-type Struct145 struct {
-	F0 int ``
-	F1 URL `json:",omitempty"`
-}
-type Struct144 struct {
-	F0 []float32     `json:"-"`
-	F1 []Box[Secret] `json:"f1"`
-	F2 [2]func()     `cbor:"-"`
-	F3 Struct145     `cbor:"-"`
-}
-type Struct146 struct {
-	lock0 Mutex  `json:",omitzero"`
-	F1    *ID    ``
-	F2    Number `cbor:"-"`
-}
-type Struct142 struct {
-	F0         string   `json:"-"`
-	F1         Named143 ``
-	*Struct144 `json:"f1"`
-	*Struct146 `cbor:"-"`
-}
-type Struct147 struct {
-	F0 *Struct147 ``
-	F1 *Struct147 `json:"-"`
-	F2 Secret     `json:",string"`
-}
-type Struct150 struct {
-	F0 Duration    `json:",string"`
-	F1 SecretBytes ``
-}
-type Named151 map[string]Struct150
-type Embedded149 struct {
-	F0 Named151 `json:"-"`
-}
-type Struct148 struct {
-	F0          BigInt `json:"F0"`
-	lock1       Mutex  ``
-	Embedded149 `json:",omitzero"`
-}
-type Named152 [2][]byte
-type Named155 [2]Number
-type Embedded156 struct {
-	F0 Duration `json:"f1"`
-}
-
-func (*Embedded156) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct154 struct {
-	F0          Named155 ``
-	Embedded156 ``
-}
-
-func (*Struct154) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct153 struct {
-	F0 *Struct154 `json:"-,"`
-	F1 Tree       `json:"-,"`
-}
-type Struct158 struct {
-	F0 any `json:"-,"`
-}
-type Struct157 struct {
-	lock0 Mutex     ``
-	F1    Struct158 `json:"F0"`
-}
-
-func (*Struct157) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct161 struct {
-	F0 SecretBytes `json:"F0"`
-	F1 bool        `json:"-"`
-}
-type Named162 map[int]Box[Secret]
-type embedded160 struct {
-	F0 Struct161   `json:"F0"`
-	F1 SecretBytes ``
-	F2 Named162    `json:"-,"`
-}
-type Struct163 struct {
-	F0 map[Secret]bool `json:"-,"`
-}
-type Struct164 struct {
-	F0 Box[Secret] ``
-}
-type Named165 []bool
-type Struct159 struct {
-	embedded160 `json:",omitzero"`
-	F1          Struct163   `cbor:"-"`
-	F2          []Struct164 `json:",string"`
-	F3          *Named165   `json:"F0"`
-}
-type Named167 []float32
-type Struct166 struct {
-	lock0 Mutex              ``
-	F1    [2]func()          `json:",string"`
-	F2    map[int][][]string `json:",omitzero"`
-	F3    Named167           ``
-}
-type Struct169 struct {
-	F0 URL         `json:"-"`
-	F1 SecretBytes `json:"F0"`
-}
-type Embedded170 struct {
-	F0 *Embedded170 `json:",string"`
-	F1 uint64       `json:"-,"`
-}
-type Struct168 struct {
-	F0          Struct169 `cbor:"-"`
-	Embedded170 `json:",omitzero"`
-	F2          [2]URL `json:",omitempty"`
-}
-type Struct172 struct {
-	F0    map[string]any ``
-	lock1 Mutex          `cbor:"-"`
-	lock2 Mutex          `json:",omitzero"`
+type Struct314 struct {
+	*Struct315 `json:",omitempty"`
+	*Struct317 `json:",string"`
+	F2         Named320  `json:",omitzero"`
+	F3         Struct321 ``
 }

@@ -2,227 +2,145 @@
 
 package exacttest
 
-func (*Struct172) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct173 struct {
-	lock0 Mutex `json:"-,"`
+type Named324 []Status
+type Embedded326 struct {
+	F0 Settings `json:",omitzero"`
 }
-type Struct171 struct {
-	F0 Struct172  ``
-	F1 *Struct173 `cbor:"-"`
-}
-type Struct174 struct {
-	F0 *Struct174 `json:"-"`
-}
-type Struct178 struct {
-	lock0 Mutex ``
-}
-type Struct179 struct {
-	F0 []byte `json:"F0"`
-}
-type embedded177 struct {
-	*Struct178 `json:"-"`
-	F1         Struct179 `json:"-,"`
-}
-type Struct176 struct {
-	F0          map[string]bool `json:",omitempty"`
-	embedded177 `json:",omitzero"`
-}
-type Struct175 struct {
-	F0 Struct176 `json:"-"`
+type Struct325 struct {
+	Embedded326 `json:"F0"`
+	F1          IP `json:",omitempty"`
 }
 
-func (*Struct175) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct325) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Embedded181 struct {
-	F0 chan int ``
-}
-type Struct180 struct {
-	F0          map[ID]int `json:",omitempty"`
-	F1          *int8      `cbor:"-"`
-	Embedded181 ``
-}
-type Embedded184 struct {
-	F0 Secret `json:"-,"`
-}
-type Struct183 struct {
-	lock0       Mutex `json:"-"`
-	F1          Time  `json:",omitempty"`
-	Embedded184 `json:",string"`
-	F3          URL ``
+type Struct323 struct {
+	F0 Named324  ``
+	F1 Struct325 `json:"-,"`
+	F2 [][]Level `json:",string"`
 }
 
-func (*Struct183) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct323) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct182 struct {
-	*Struct183 `json:"f1"`
-	F1         *Struct182        `json:",string"`
-	F2         [][]string        `cbor:"-"`
-	F3         map[int]**float64 `json:"-"`
+type Struct327 struct {
+	F328 []Settings ``
+	F329 string     `json:",string"`
+	F330 Number     ``
 }
-
-func (*Struct182) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct185 struct {
-	F0 RawMessage     `json:"-"`
-	F1 map[Secret]URL `json:",omitempty"`
+type Struct331 struct {
+	F332 float64 `json:",string"`
 }
-
-func (*Struct185) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct186 struct {
-	F0 Number     ``
-	F1 Addr       `json:"f1"`
-	F2 *Struct186 `cbor:"-"`
+type Named336 *uint64
+type Named339 map[Status]*Number
+type Struct333 struct {
+	F334 float32            `json:",string"`
+	F335 map[Color]Named336 `json:"kF335,omitempty"`
+	F337 *Struct333         ``
+	F338 *Named339          `json:"kF338,omitempty"`
 }
-type Struct187 struct {
-	F0 []map[ID]*map[float64]int `json:"F0"`
-	F1 *Struct187                `json:"f1"`
-}
-type Struct188 struct {
-	F0 map[string]uint64 `json:"-"`
+type Struct342 struct {
+	F0 RawMessage ``
+	F1 RawMessage `cbor:"-"`
+	F2 Status     `json:",omitempty"`
 }
 
-func (*Struct188) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct342) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type embedded192 struct {
-	F0 Addr   `json:"-"`
-	F1 Secret `json:"-,"`
+type Struct343 struct {
+	F0 Addr     ``
+	F1 Duration `cbor:"-"`
+	F2 IP       ``
+	F3 NullTime `json:",string"`
 }
-type embedded193 struct {
-	F0 Time  ``
-	F1 Level ``
-}
-
-func (*embedded193) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct191 struct {
-	embedded192 `json:"-,"`
-	F1          *Struct191 `json:"-"`
-	lock2       Mutex      ``
-	embedded193 `json:"F0"`
-}
-type Named194 map[ID]Duration
-type Embedded190 struct {
-	F0 Struct191   `json:"-"`
-	F1 Box[Secret] `json:"-,"`
-	F2 Named194    `json:",omitempty"`
-}
-type Struct189 struct {
-	F0          int `json:",string"`
-	Embedded190 `json:",omitzero"`
-}
-type Struct196 struct {
-	F0 float32 ``
-	F1 bool    `json:"-,"`
-	F2 uint64  `json:"F0"`
-	F3 float32 `json:",string"`
+type Named344 map[Level]Number
+type Struct341 struct {
+	*Struct342 `json:",omitempty"`
+	F1         Struct343 `json:",string"`
+	F2         Named344  `json:"kF2,omitempty"`
+	F3         [2]IP     `json:"kF3,omitempty"`
 }
 
-func (*Struct196) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct341) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct195 struct {
-	F0 Struct196 `cbor:"-"`
+type Struct347 struct {
+	F0    ID         `json:"-"`
+	F1    *Struct347 ``
+	lock2 Mutex      `json:",omitzero"`
 }
-type Named197 map[Secret]Struct195
-type Struct201 struct {
-	F0    Duration `json:",omitzero"`
-	lock1 Mutex    `json:",string"`
-	lock2 Mutex    `json:"-,"`
+type Struct346 struct {
+	F0 Time      `json:"-,"`
+	F1 Struct347 `json:",omitzero"`
+	F2 Addr      `json:",omitzero"`
 }
-type Struct202 struct {
-	F0 float64 `json:",omitzero"`
-	F1 int     `json:"-"`
+type Struct349 struct {
+	F0 Number         `cbor:"-"`
+	F1 map[string]any `json:",omitzero"`
+	F2 Tree           ``
 }
-type Struct200 struct {
-	F0         Struct201         `json:",omitempty"`
-	F1         map[string]BigInt `json:",string"`
-	*Struct202 ``
+type Struct350 struct {
+	F0 int8       `cbor:"-"`
+	F1 any        `json:"f1"`
+	F2 *Struct350 `json:",omitzero"`
 }
-type Struct204 struct {
-	F0 Box[Secret] `json:"-"`
-	F1 int8        `json:"f1"`
-}
-type Embedded203 struct {
-	*Struct204 `json:"-,"`
-	F1         map[ID]Tree `json:"-"`
-}
-type Struct199 struct {
-	F0          Struct200 `json:",string"`
-	Embedded203 `json:",string"`
-	F2          Duration          `json:",omitzero"`
-	F3          []map[int]float32 `cbor:"-"`
-}
-type Struct206 struct {
-	lock0 Mutex   `json:"F0"`
-	F1    float32 `cbor:"-"`
-	F2    Time    ``
-	lock3 Mutex   `json:"f1"`
+type Struct348 struct {
+	F0         Struct349 `json:"kF0,omitempty"`
+	*Struct350 ``
+	F2         [2]Number `json:"-,"`
 }
 
-func (*Struct206) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct348) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Named207 []Level
-type Struct205 struct {
-	F0 map[Secret]map[string]any `json:",omitzero"`
-	F1 Struct206                 `json:",omitempty"`
-	F2 Named207                  `json:"f1"`
+type embedded345 struct {
+	F0 Struct346    `json:"F0"`
+	F1 Struct348    `cbor:"-"`
+	F2 *embedded345 `json:",omitempty"`
 }
-type Struct198 struct {
-	*Struct199 `json:"f1"`
-	F1         float64           ``
-	F2         map[int]Struct205 `json:"-"`
-}
-type Named208 map[Secret]map[Secret]Box[Secret]
-type Struct211 struct {
-	F0 ID   `json:"F0"`
-	F1 Time `json:",omitempty"`
-}
-type Struct212 struct {
-	F0 URL      `json:"F0"`
-	F1 bool     `json:"-"`
-	F2 Number   `json:",omitempty"`
-	F3 Duration `json:"-"`
-}
-type Embedded210 struct {
-	F0         *float32 `json:"-,"`
-	*Struct211 `json:"F0"`
-	lock2      Mutex     `json:"F0"`
-	F3         Struct212 `json:"F0"`
+type Struct340 struct {
+	F0          BigInt            `json:"-,"`
+	F1          map[int]float32   `json:",omitempty"`
+	F2          map[int]Struct341 `cbor:"-"`
+	embedded345 `cbor:"-"`
 }
 
-func (*Embedded210) MarshalJSON() ([]byte, error) { return mask, nil }
+func (*Struct340) MarshalJSON() ([]byte, error) { return mask, nil }
 
-type Struct209 struct {
-	F0          BigInt         `json:",omitempty"`
-	F1          map[string]any ``
-	F2          ID             `json:",string"`
-	Embedded210 `json:",string"`
+type Struct352 struct {
+	F0 RawMessage `json:"kF0,omitempty"`
+	F1 RawMessage `json:"F0"`
+	F2 Color      `json:",string"`
+	F3 uint64     `json:",omitempty"`
 }
-
-func (*Struct209) MarshalJSON() ([]byte, error) { return mask, nil }
-
-type Struct213 struct {
-	F0 map[string][2]*bool `json:"F0"`
+type Struct351 struct {
+	F0 Color             `json:"f1"`
+	F1 Struct352         ``
+	F2 map[ID]RawMessage ``
 }
-type Named214 *ID
-type Struct217 struct {
-	F0 Addr       `json:"F0"`
-	F1 *Struct217 `json:",omitzero"`
-	F2 Tree       `json:"f1"`
+type Named355 map[Secret]Color
+type Struct356 struct {
+	F0 int `json:",omitzero"`
+	F1 any ``
 }
-type Named218 []Struct217
-type embedded216 struct {
-	F0 bool     `cbor:"-"`
-	F1 Named218 `json:"-"`
+type Struct357 struct {
+	F0 Addr        `json:",string"`
+	F1 URL         ``
+	F2 Box[Secret] `json:"F0"`
+	F3 NullTime    `cbor:"-"`
 }
-type Named219 map[string][]any
-type Struct215 struct {
-	F0          []byte `json:"F0"`
-	embedded216 ``
-	F2          map[string]Named219 `json:"-"`
+type Struct354 struct {
+	F0 Named355  `json:"f1"`
+	F1 Struct356 `json:"F0"`
+	F2 Struct357 ``
 }
-type Struct220 struct {
-	F0    *int8 `json:",omitempty"`
-	lock1 Mutex `json:"-,"`
+type Struct353 struct {
+	F0 *Struct353                 `json:"f1"`
+	F1 map[Level][]map[string]any ``
+	F2 Struct354                  `json:",omitempty"`
+	F3 Time                       `json:"-"`
+}
+type Struct359 struct {
+	F0 float64    `json:"-,"`
+	F1 *Struct359 `json:",omitzero"`
+}
+type Named360 map[Color]*Struct359
+type Struct358 struct {
+	F0 Named360 `json:"kF0,omitempty"`
 }

@@ -12,7 +12,7 @@ type source[T any] interface {
 	Watch(ctx context.Context, seed uint64) iter.Seq2[T, error]
 }
 
-// A sink takes the values of a source, and has other mirror types for them.
+// A sink takes the values of a source.
 type sink[T any] interface {
 	Edit(ctx context.Context, seed uint64, value T) (T, error)
 	Merge(ctx context.Context, values []T) ([]T, error)

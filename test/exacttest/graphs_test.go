@@ -9,22 +9,21 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
+	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // TestGraphsEqualDirectCalls builds random graphs of the methods' own types, and makes the same calls directly.
 func TestGraphsEqualDirectCalls(t *testing.T) {
-	graphs := uint64(64)
+	graphs := 40 * *scale
 	if testing.Short() {
 		graphs = 8
 	}
@@ -44,23 +43,20 @@ func TestGraphsEqualDirectCalls(t *testing.T) {
 			if name == "remote" {
 				client = cluster.Node(0).Client()
 			}
-			outcomes := make(map[string]uint64)
+			outcomes := make(tally)
 			seed := uint64(0)
 			for _, c := range graphCases {
 				for range graphs {
 					seed++
-					for _, format := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
+					for _, format := range []codec.Codec{codec.JSON{}, codec.CBOR{}, nil}[seed%2:][:2] {
 						outcome, problem := c.run(t.Context(), client.With(mpreg.UseCodec(format)), seed)
 						if outcomes[outcome]++; problem != "" {
-							t.Errorf("%s, %s, seed %d, %s: %s", name, c.name, seed, format.Name(), problem)
+							t.Errorf("%s, %s, seed %d, %T: %s", name, c.name, seed, format, problem)
 						}
 					}
 				}
 			}
-			t.Log(name, outcomes)
-			if outcomes["equal"] < graphs*uint64(len(graphCases)) || outcomes["failed"] == 0 || outcomes["refused"] == 0 {
-				t.Errorf("%s: the outcomes %v test too little", name, outcomes)
-			}
+			outcomes.check(t, name, "the same error", hiddenToPlain)
 		})
 	}
 }
@@ -84,38 +80,42 @@ func newGraphCase[T any](
 	sinks sink[T],
 	defs definitions,
 ) graphCase {
-	plain := mpreg.Def[func(context.Context, []T) ([]T, error)](name + ".plain")
+	plain := mpreg.Def[func(context.Context, []T) (int, error)](name + ".count")
 	register := func(first, second *mpreg.Server) error {
-		_ = plain.Register(second, flow[T]{}.Merge, nil) // some types are refused, and so are their graphs
 		return errors.Join(registerSource(first, flow[T]{}, "shard=0", "shard=1"), registerSink(second, flow[T]{}))
 	}
 	run := func(ctx context.Context, client *mpreg.Client, seed uint64) (outcome, problem string) {
 		direct, remote := streamsOf[T](ctx, flow[T]{}, flow[T]{}, seed), streamsOf(mpreg.NewContext(ctx, client), sources, sinks, seed)
+		if reason := reasonIn(fmt.Sprint(remote...), nilEmbedded); reason != "" {
+			return reason, ""
+		}
 		if diff := cmp.Diff(direct, remote, comparison); diff != "" {
 			return "", "streams differ (-direct +remote):\n" + diff
 		}
 		b := &builder[T]{definitions: defs, ctx: ctx, rand: rand.New(rand.NewPCG(seed, 2)), request: mpreg.NewRequest()}
 		last := b.command(3)
-		options := comparison
-		if seed%8 == 7 { // a plain function gets the whole value or nothing, but its JSON may turn empty into nil
-			last.arg, options = plain.Add(b.request, last.arg), append(options, cmpopts.EquateEmpty())
+		if seed%8 == 7 && generated.Lookup(name+".Make", nil).Hidden { // a plain function would lose the hidden fields
+			plain.Add(b.request, last.arg)
+			if _, err := client.Do(ctx, b.request); reasonIn(fmt.Sprint(err), hiddenToPlain) == "" {
+				return "", fmt.Sprintf("a plain function takes hidden fields, with the error %v", err)
+			}
+			return hiddenToPlain, ""
 		}
 		var got []T
 		response, err := client.Do(ctx, b.request)
 		if err == nil {
 			got, err = mpreg.Get[[]T](response, last.arg.(*mpreg.Command))
 		}
-		e, _ := errors.AsType[*mpreg.Error](err)
-		switch {
-		case seed%8 == 7 && e != nil && e.Executed == mpreg.ExecutedNo && strings.Contains(e.Message, "differently"):
-			return "refused", ""
+		switch reason := reasonIn(fmt.Sprint(err), nilEmbedded); {
+		case reason != "":
+			return reason, ""
 		case last.err != nil && errors.Is(err, errRandom):
-			return "failed", ""
-		case last.err == nil && err == nil && cmp.Equal(last.value, got, options):
+			return "the same error", ""
+		case last.err == nil && err == nil && cmp.Equal(last.value, got, comparison):
 			return "equal", ""
 		}
 		text, _ := b.request.MarshalJSON()
-		return "", fmt.Sprintf("error %v, want %v (-direct +graph):\n%s\n%s", err, last.err, cmp.Diff(last.value, got, options), text)
+		return "", fmt.Sprintf("error %v, want %v (-direct +graph):\n%s\n%s", err, last.err, cmp.Diff(last.value, got, comparison), text)
 	}
 	return graphCase{name, register, run}
 }
@@ -123,10 +123,10 @@ func newGraphCase[T any](
 // streamsOf returns what a caller sees of a stream that may fail after its items, and of a method that reads that stream.
 func streamsOf[T any](ctx context.Context, from source[T], to sink[T], seed uint64) (seen []any) {
 	for item, err := range from.Watch(ctx, seed) {
-		seen = append(seen, item, err != nil, errors.Is(err, errRandom))
+		seen = append(seen, item, fmt.Sprint(err))
 	}
 	list, err := to.Drain(ctx, from.Watch(ctx, seed))
-	return append(seen, list, err != nil, errors.Is(err, errRandom))
+	return append(seen, list, reasonIn(fmt.Sprint(err), nilEmbedded), err != nil, errors.Is(err, errRandom))
 }
 
 // flow implements source and sink.
@@ -221,7 +221,7 @@ func (b *builder[T]) seed() uint64 {
 // one returns an expression of type T.
 func (b *builder[T]) one(depth int) (e expression[T]) {
 	seed := b.seed()
-	switch b.rand.IntN(3 + min(depth, 1)*4) {
+	switch b.rand.IntN(3 + min(depth, 1)*5) {
 	case 0:
 		return expression[T]{arg: valueOf[T](seed), value: valueOf[T](seed)}
 	case 1:
@@ -244,6 +244,10 @@ func (b *builder[T]) one(depth int) (e expression[T]) {
 		} else {
 			e.arg = b.unpack(b.request, map[string]any{"first": e.arg})
 		}
+	case 6: // Put must add a key to the literal
+		list := b.command(depth - 1)
+		literal := Pack[T]{Head: Head[T]{valueOf[T](seed)}}
+		return expression[T]{b.unpack(b.request, literal).Put("rest", list.arg.(*mpreg.Command)), valueOf[T](seed), list.err}
 	default:
 		e.arg = b.make(b.request, seed).AtEach("shard=*").Field(1)
 		e.value, e.err = b.direct.Make(b.ctx, seed)

@@ -12,11 +12,16 @@ import (
 )
 
 // Service0Do defines [Service0.Do] for call graphs and checks.
-const Service0Do mpreg.Def[func(ctx context.Context, seed uint64, a Addr, b *Service0Struct1Mirror, c any) (Service0DoOutput, error)] = "exacttest.Service0.Do"
+const Service0Do mpreg.Def[func(ctx context.Context, seed uint64, a IP, b *Struct1, c any) (struct {
+	Result  map[string]any "json:\"result\""
+	Result2 []IP           "json:\"result2\""
+}, error)] = "Service0.Do"
 
-func init() {
-	exact.Declare(Service0Do, Service0Client.Do)
-}
+var (
+	_Service0_form = exact.NewForm(nil, nil)
+
+	_Service0Do = exact.NewMethod(Service0Do, Service0.Do, _Service0_form, "seed,a+,b*,c*;result,result2")
+)
 
 // RegisterService0 registers the methods of impl with the given locs. For options, use [Service0Registrar].
 func RegisterService0(server *mpreg.Server, impl Service0, locs ...string) error {
@@ -37,121 +42,19 @@ func (r Service0Registrar) Register(server *mpreg.Server, impl Service0, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service0Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service0Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service0Client implements [Service0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service0Client []mpreg.CallOption
 
 var _ Service0 = Service0Client{}
 
 // Do calls [Service0Do].
-func (c_ Service0Client) Do(ctx context.Context, seed uint64, a Addr, b *Struct1, c any) (result Named4, result2 []Addr, err error) {
-	err = exact.Call(ctx, Service0Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service0Client) Do(ctx context.Context, seed uint64, a IP, b *Struct1, c any) (result map[string]any, result2 []IP, err error) {
+	err = _Service0Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service0DoOutput is the result of [Service0Do].
-type Service0DoOutput struct {
-	Result *struct {
-		Value map[int]*Time "json:\"value\""
-	} `json:"result"`
-	Result2 []Addr                 `json:"result2"`
-	Arg3    *Service0Struct1Mirror `json:"arg3,omitzero"`
-	Arg4    any                    `json:"arg4,omitzero"`
-	Changed [][]string             `json:"changed,omitzero"`
-}
-
-// Service0BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service0BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service0BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service0BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service0Struct1Mirror is the form in which exacttest.Struct1 is sent.
-type Service0Struct1Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct1"`
-	F0 []Service0Struct2Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service0Struct1Mirror) CopyFrom(v *Struct1) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service0Struct1Mirror) CopyTo(v *Struct1) error { return exact.FromMirror(v, m) }
-
-// Service0Struct2Mirror is the form in which exacttest.Struct2 is sent.
-type Service0Struct2Mirror struct {
-	_       struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct2"`
-	Struct3 *Service0Struct3Mirror `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service0Struct2Mirror) CopyFrom(v *Struct2) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service0Struct2Mirror) CopyTo(v *Struct2) error { return exact.FromMirror(v, m) }
-
-// Service0Struct3Mirror is the form in which exacttest.Struct3 is sent.
-type Service0Struct3Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct3"`
-	F0 float64                 `json:"f1"`
-	F1 Service0BoxSecretMirror `json:"F1,omitzero"`
-	F2 int                     `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service0Struct3Mirror) CopyFrom(v *Struct3) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service0Struct3Mirror) CopyTo(v *Struct3) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named4) {
-	_ = (**map[int]*Time)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct1) {
-	_ = (*struct{ F0 []Struct2 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct2) {
-	_ = (*struct {
-		*Struct3 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct3) {
-	_ = (*struct {
-		F0 float64
-		F1 Box[Secret]
-		F2 Level
-	})(runGoGenerate) // run "go generate"
 }

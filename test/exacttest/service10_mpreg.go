@@ -12,11 +12,16 @@ import (
 )
 
 // Service10Do defines [Service10.Do] for call graphs and checks.
-const Service10Do mpreg.Def[func(ctx context.Context, seed uint64, a map[string]Service10Struct50Mirror, b *Service10Struct53Mirror, c any) (Service10DoOutput, error)] = "exacttest.Service10.Do"
+const Service10Do mpreg.Def[func(ctx context.Context, seed uint64, a any, b *Struct117, c any) (struct {
+	Result  map[Status]map[Level]Struct120 "json:\"result\""
+	Result2 []any                          "json:\"result2\""
+}, error)] = "Service10.Do"
 
-func init() {
-	exact.Declare(Service10Do, Service10Client.Do)
-}
+var (
+	_Service10_form = exact.NewForm([]string{"exacttest.Event", "exacttest.Event.Time", "exacttest.Level", "exacttest.Secret", "exacttest.Struct118", "exacttest.Struct118.Time", "exacttest.Struct119.F0", "exacttest.Struct119.F1", "exacttest.Struct120"}, nil)
+
+	_Service10Do = exact.NewMethod(Service10Do, Service10.Do, _Service10_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService10 registers the methods of impl with the given locs. For options, use [Service10Registrar].
 func RegisterService10(server *mpreg.Server, impl Service10, locs ...string) error {
@@ -37,308 +42,19 @@ func (r Service10Registrar) Register(server *mpreg.Server, impl Service10, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service10Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service10Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service10Client implements [Service10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service10Client []mpreg.CallOption
 
 var _ Service10 = Service10Client{}
 
 // Do calls [Service10Do].
-func (c_ Service10Client) Do(ctx context.Context, seed uint64, a map[Secret]Struct50, b *Struct53, c any) (result map[Secret]Time, result2 []map[Secret]Struct50, err error) {
-	err = exact.Call(ctx, Service10Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service10Client) Do(ctx context.Context, seed uint64, a any, b *Struct117, c any) (result map[Status]map[Level]Struct120, result2 []any, err error) {
+	err = _Service10Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service10DoOutput is the result of [Service10Do].
-type Service10DoOutput struct {
-	Result  map[string]Time                      `json:"result"`
-	Result2 []map[string]Service10Struct50Mirror `json:"result2"`
-	Arg2    map[string]Service10Struct50Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service10Struct53Mirror             `json:"arg3,omitzero"`
-	Arg4    any                                  `json:"arg4,omitzero"`
-	Changed [][]string                           `json:"changed,omitzero"`
-}
-
-// Service10BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service10BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service10Struct50Mirror is the form in which exacttest.Struct50 is sent.
-type Service10Struct50Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct50"`
-	F0 Service10Struct51Mirror `json:"F0_"`
-	F1 int                     `json:"F1"`
-	F2 []int                   `json:"f1"`
-	F3 map[ID]BigInt           `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct50Mirror) CopyFrom(v *Struct50) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct50Mirror) CopyTo(v *Struct50) error { return exact.FromMirror(v, m) }
-
-// Service10Struct51Mirror is the form in which exacttest.Struct51 is sent.
-type Service10Struct51Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct51"`
-	F0 []byte                         `json:"F0,omitzero"`
-	F1 string                         `json:"f1"`
-	F2 string                         `json:"F2"`
-	F3 map[string]Service10TreeMirror `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct51Mirror) CopyFrom(v *Struct51) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct51Mirror) CopyTo(v *Struct51) error { return exact.FromMirror(v, m) }
-
-// Service10Struct53Mirror is the form in which exacttest.Struct53 is sent.
-type Service10Struct53Mirror struct {
-	_  struct{}                           `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct53"`
-	F0 BigInt                             `json:"f1"`
-	F1 int                                `json:"F1,omitzero"`
-	F2 map[string]Service10Struct54Mirror `json:"F0"`
-	F3 Service10Struct55Mirror            `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct53Mirror) CopyFrom(v *Struct53) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct53Mirror) CopyTo(v *Struct53) error { return exact.FromMirror(v, m) }
-
-// Service10Struct54Mirror is the form in which exacttest.Struct54 is sent.
-type Service10Struct54Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct54"`
-	F0 float64  `json:"F0"`
-	F1 float64  `json:"F0_"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct54Mirror) CopyFrom(v *Struct54) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct54Mirror) CopyTo(v *Struct54) error { return exact.FromMirror(v, m) }
-
-// Service10Struct55Mirror is the form in which exacttest.Struct55 is sent.
-type Service10Struct55Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct55"`
-	F0 Service10Struct56Mirror `json:"F0"`
-	F1 Service10Struct59Mirror `json:"F1,string"`
-	F2 Duration                `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct55Mirror) CopyFrom(v *Struct55) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct55Mirror) CopyTo(v *Struct55) error { return exact.FromMirror(v, m) }
-
-// Service10Struct56Mirror is the form in which exacttest.Struct56 is sent.
-type Service10Struct56Mirror struct {
-	_        struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct56"`
-	Struct57 *Service10Struct57Mirror `json:"Struct57,string"`
-	F1       Service10Struct58Mirror  `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct56Mirror) CopyFrom(v *Struct56) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct56Mirror) CopyTo(v *Struct56) error { return exact.FromMirror(v, m) }
-
-// Service10Struct57Mirror is the form in which exacttest.Struct57 is sent.
-type Service10Struct57Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct57"`
-	F0 int      `json:"F0"`
-	F1 bool     `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct57Mirror) CopyFrom(v *Struct57) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct57Mirror) CopyTo(v *Struct57) error { return exact.FromMirror(v, m) }
-
-// Service10Struct58Mirror is the form in which exacttest.Struct58 is sent.
-type Service10Struct58Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct58"`
-	F0 map[string]Service10TreeMirror `json:"F0,omitzero"`
-	F1 []byte                         `json:"F1,omitzero"`
-	F2 string                         `json:"F2,string"`
-	F3 ID                             `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct58Mirror) CopyFrom(v *Struct58) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct58Mirror) CopyTo(v *Struct58) error { return exact.FromMirror(v, m) }
-
-// Service10Struct59Mirror is the form in which exacttest.Struct59 is sent.
-type Service10Struct59Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct59"`
-	F0 []Time                  `json:"F0,string"`
-	F1 Service10Struct60Mirror `json:"F1"`
-	F2 []byte                  `json:"F2,omitzero"`
-	F3 int                     `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct59Mirror) CopyFrom(v *Struct59) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct59Mirror) CopyTo(v *Struct59) error { return exact.FromMirror(v, m) }
-
-// Service10Struct60Mirror is the form in which exacttest.Struct60 is sent.
-type Service10Struct60Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct60"`
-	F2 map[string]Service10TreeMirror `json:"F2,string"`
-	F3 Service10BoxSecretMirror       `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service10Struct60Mirror) CopyFrom(v *Struct60) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service10Struct60Mirror) CopyTo(v *Struct60) error { return exact.FromMirror(v, m) }
-
-// Service10TreeMirror is the form in which exacttest.Tree is sent.
-type Service10TreeMirror map[string]Service10TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named52) {
-	_ = (*[]Level)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct50) {
-	_ = (*struct {
-		F0 Struct51
-		F1 int
-		F2 Named52
-		F3 map[ID]BigInt
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct51) {
-	_ = (*struct {
-		F0 RawMessage
-		F1 string
-		F2 Number
-		F3 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct53) {
-	_ = (*struct {
-		F0 BigInt
-		F1 Level
-		F2 map[Secret]Struct54
-		F3 Struct55
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct54) {
-	_ = (*struct {
-		F0 float64
-		F1 float64
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct55) {
-	_ = (*struct {
-		F0 Struct56
-		F1 Struct59
-		F2 Duration
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct56) {
-	_ = (*struct {
-		*Struct57 "json:\"-\" xml:\"-\""
-		F1        Struct58
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct57) {
-	_ = (*struct {
-		F0 Level
-		F1 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct58) {
-	_ = (*struct {
-		F0 Tree
-		F1 []byte
-		F2 Secret
-		F3 ID
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct59) {
-	_ = (*struct {
-		F0 []Time
-		F1 Struct60
-		F2 SecretBytes
-		F3 Level
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct60) {
-	_ = (*struct {
-		lock0 Mutex
-		lock1 Mutex
-		F2    Tree
-		F3    Box[Secret]
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

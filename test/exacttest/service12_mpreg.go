@@ -12,11 +12,16 @@ import (
 )
 
 // Service12Do defines [Service12.Do] for call graphs and checks.
-const Service12Do mpreg.Def[func(ctx context.Context, seed uint64, a [2][]*int, b *Service12Struct64Mirror, c any) (Service12DoOutput, error)] = "exacttest.Service12.Do"
+const Service12Do mpreg.Def[func(ctx context.Context, seed uint64, a IP, b *Struct133, c any) (struct {
+	Result  Status "json:\"result\""
+	Result2 []IP   "json:\"result2\""
+}, error)] = "Service12.Do"
 
-func init() {
-	exact.Declare(Service12Do, Service12Client.Do)
-}
+var (
+	_Service12_form = exact.NewForm(nil, nil)
+
+	_Service12Do = exact.NewMethod(Service12Do, Service12.Do, _Service12_form, "seed,a+,b*,c*;result,result2")
+)
 
 // RegisterService12 registers the methods of impl with the given locs. For options, use [Service12Registrar].
 func RegisterService12(server *mpreg.Server, impl Service12, locs ...string) error {
@@ -37,192 +42,19 @@ func (r Service12Registrar) Register(server *mpreg.Server, impl Service12, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service12Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service12Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service12Client implements [Service12] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service12Client []mpreg.CallOption
 
 var _ Service12 = Service12Client{}
 
 // Do calls [Service12Do].
-func (c_ Service12Client) Do(ctx context.Context, seed uint64, a [2][]*Level, b *Struct64, c any) (result Named73, result2 [][2][]*Level, err error) {
-	err = exact.Call(ctx, Service12Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service12Client) Do(ctx context.Context, seed uint64, a IP, b *Struct133, c any) (result Status, result2 []IP, err error) {
+	err = _Service12Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service12DoOutput is the result of [Service12Do].
-type Service12DoOutput struct {
-	Result  map[string]Service12Struct71Mirror `json:"result"`
-	Result2 [][2][]*int                        `json:"result2"`
-	Arg2    [2][]*int                          `json:"arg2,omitzero"`
-	Arg3    *Service12Struct64Mirror           `json:"arg3,omitzero"`
-	Arg4    any                                `json:"arg4,omitzero"`
-	Changed [][]string                         `json:"changed,omitzero"`
-}
-
-// Service12BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service12BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service12Embedded65Mirror is the form in which exacttest.Embedded65 is sent.
-type Service12Embedded65Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded65"`
-	F0 Service12Struct66Mirror `json:"F0,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12Embedded65Mirror) CopyFrom(v *Embedded65) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12Embedded65Mirror) CopyTo(v *Embedded65) error { return exact.FromMirror(v, m) }
-
-// Service12Struct64Mirror is the form in which exacttest.Struct64 is sent.
-type Service12Struct64Mirror struct {
-	_          struct{}                      `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct64"`
-	Embedded65 Service12Embedded65Mirror     `json:"F0"`
-	F1         map[string]*[2]ID             `json:"F1"`
-	F2         [2][][]byte                   `json:"F2"`
-	F3         map[string]map[string]float64 `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12Struct64Mirror) CopyFrom(v *Struct64) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12Struct64Mirror) CopyTo(v *Struct64) error { return exact.FromMirror(v, m) }
-
-// Service12Struct66Mirror is the form in which exacttest.Struct66 is sent.
-type Service12Struct66Mirror struct {
-	_        struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct66"`
-	F0       map[ID]bool              `json:"F0_"`
-	Struct67 *Service12Struct67Mirror `json:"Struct67"`
-	F2       [2][]byte                `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12Struct66Mirror) CopyFrom(v *Struct66) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12Struct66Mirror) CopyTo(v *Struct66) error { return exact.FromMirror(v, m) }
-
-// Service12Struct67Mirror is the form in which exacttest.Struct67 is sent.
-type Service12Struct67Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct67"`
-	F0 Service12BoxSecretMirror `json:"f1"`
-	F2 Time                     `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12Struct67Mirror) CopyFrom(v *Struct67) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12Struct67Mirror) CopyTo(v *Struct67) error { return exact.FromMirror(v, m) }
-
-// Service12Struct71Mirror is the form in which exacttest.Struct71 is sent.
-type Service12Struct71Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct71"`
-	F0 *float32 `json:"F0"`
-	F2 []Addr   `json:"F2"`
-	F3 []uint64 `json:"F0_"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service12Struct71Mirror) CopyFrom(v *Struct71) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service12Struct71Mirror) CopyTo(v *Struct71) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded65) {
-	_ = (*struct{ F0 Struct66 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named68) {
-	_ = (*[2]URL)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named69) {
-	_ = (*[2]ID)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named70) {
-	_ = (*[]RawMessage)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named72) {
-	_ = (**float32)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named73) {
-	_ = (*map[string]Struct71)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct64) {
-	_ = (*struct {
-		Embedded65 "json:\"-\" xml:\"-\""
-		F1         map[string]*Named69
-		F2         [2]Named70
-		F3         map[Secret]map[string]float64
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct66) {
-	_ = (*struct {
-		F0        map[ID]bool
-		*Struct67 "json:\"-\" xml:\"-\""
-		F2        Named68
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct67) {
-	_ = (*struct {
-		F0    Box[Secret]
-		lock1 Mutex
-		F2    Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct71) {
-	_ = (*struct {
-		F0    Named72
-		lock1 Mutex
-		F2    []Addr
-		F3    []uint64
-	})(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service15Do defines [Service15.Do] for call graphs and checks.
-const Service15Do mpreg.Def[func(ctx context.Context, seed uint64, a []float64, b *Service15Struct82Mirror, c any) (Service15DoOutput, error)] = "exacttest.Service15.Do"
+const Service15Do mpreg.Def[func(ctx context.Context, seed uint64, a Named170, b *Struct171, c any) (struct {
+	Result  Struct174  "json:\"result\""
+	Result2 []Named170 "json:\"result2\""
+}, error)] = "Service15.Do"
 
-func init() {
-	exact.Declare(Service15Do, Service15Client.Do)
-}
+var (
+	_Service15_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Level", "exacttest.Secret", "exacttest.Struct174", "exacttest.Struct174.embedded175.F0"}, nil)
+
+	_Service15Do = exact.NewMethod(Service15Do, Service15.Do, _Service15_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService15 registers the methods of impl with the given locs. For options, use [Service15Registrar].
 func RegisterService15(server *mpreg.Server, impl Service15, locs ...string) error {
@@ -37,192 +42,19 @@ func (r Service15Registrar) Register(server *mpreg.Server, impl Service15, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service15Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service15Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service15Client implements [Service15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service15Client []mpreg.CallOption
 
 var _ Service15 = Service15Client{}
 
 // Do calls [Service15Do].
-func (c_ Service15Client) Do(ctx context.Context, seed uint64, a []float64, b *Struct82, c any) (result Struct85, result2 [][]float64, err error) {
-	err = exact.Call(ctx, Service15Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service15Client) Do(ctx context.Context, seed uint64, a Named170, b *Struct171, c any) (result Struct174, result2 []Named170, err error) {
+	err = _Service15Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service15DoOutput is the result of [Service15Do].
-type Service15DoOutput struct {
-	Result  Service15Struct85Mirror  `json:"result"`
-	Result2 [][]float64              `json:"result2"`
-	Arg2    []float64                `json:"arg2,omitzero"`
-	Arg3    *Service15Struct82Mirror `json:"arg3,omitzero"`
-	Arg4    any                      `json:"arg4,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Service15Struct82Mirror is the form in which exacttest.Struct82 is sent.
-type Service15Struct82Mirror struct {
-	_  struct{}                                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct82"`
-	F0 map[string]any                            `json:"F0"`
-	F1 Time                                      `json:"F1"`
-	F2 map[ID]map[string]Service15Struct83Mirror `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct82Mirror) CopyTo(v *Struct82) error { return exact.FromMirror(v, m) }
-
-// Service15Struct83Mirror is the form in which exacttest.Struct83 is sent.
-type Service15Struct83Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct83"`
-	F0 float64                        `json:"f1"`
-	F1 map[string]Service15TreeMirror `json:"F1"`
-	F2 *Service15Struct83Mirror       `json:"F2"`
-	F3 *Service15Struct83Mirror       `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct83Mirror) CopyTo(v *Struct83) error { return exact.FromMirror(v, m) }
-
-// Service15Struct85Mirror is the form in which exacttest.Struct85 is sent.
-type Service15Struct85Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct85"`
-	F0 Service15Struct86Mirror `json:"f1"`
-	F1 map[string]any          `json:"F1,omitzero"`
-	F2 Service15Struct88Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct85Mirror) CopyFrom(v *Struct85) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct85Mirror) CopyTo(v *Struct85) error { return exact.FromMirror(v, m) }
-
-// Service15Struct86Mirror is the form in which exacttest.Struct86 is sent.
-type Service15Struct86Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct86"`
-	F0 map[string]bool          `json:"F0"`
-	F1 *Service15Struct86Mirror `json:"F1,omitempty"`
-	F2 []byte                   `json:"F2"`
-	F3 float32                  `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct86Mirror) CopyFrom(v *Struct86) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct86Mirror) CopyTo(v *Struct86) error { return exact.FromMirror(v, m) }
-
-// Service15Struct88Mirror is the form in which exacttest.Struct88 is sent.
-type Service15Struct88Mirror struct {
-	_        struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct88"`
-	F0       Addr                     `json:"f1"`
-	Struct89 *Service15Struct89Mirror `json:"Struct89,omitempty"`
-	F2       *string                  `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct88Mirror) CopyFrom(v *Struct88) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct88Mirror) CopyTo(v *Struct88) error { return exact.FromMirror(v, m) }
-
-// Service15Struct89Mirror is the form in which exacttest.Struct89 is sent.
-type Service15Struct89Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct89"`
-	F0 int      `json:"F0"`
-	F1 []byte   `json:"F1,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service15Struct89Mirror) CopyFrom(v *Struct89) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service15Struct89Mirror) CopyTo(v *Struct89) error { return exact.FromMirror(v, m) }
-
-// Service15TreeMirror is the form in which exacttest.Tree is sent.
-type Service15TreeMirror map[string]Service15TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named84) {
-	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named87) {
-	_ = (*map[string]bool)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct82) {
-	_ = (*struct {
-		F0 map[string]any
-		F1 Time
-		F2 Named84
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct83) {
-	_ = (*struct {
-		F0 float64
-		F1 Tree
-		F2 *Struct83
-		F3 *Struct83
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct85) {
-	_ = (*struct {
-		F0 Struct86
-		F1 map[string]any
-		F2 Struct88
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct86) {
-	_ = (*struct {
-		F0 Named87
-		F1 *Struct86
-		F2 URL
-		F3 float32
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct88) {
-	_ = (*struct {
-		F0        Addr
-		*Struct89 "json:\"-\" xml:\"-\""
-		F2        *Secret
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct89) {
-	_ = (*struct {
-		F0 int
-		F1 []byte
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

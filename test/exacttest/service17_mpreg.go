@@ -12,11 +12,16 @@ import (
 )
 
 // Service17Do defines [Service17.Do] for call graphs and checks.
-const Service17Do mpreg.Def[func(ctx context.Context, seed uint64, a *[2]*int8, b *Service17Struct95Mirror, c any) (Service17DoOutput, error)] = "exacttest.Service17.Do"
+const Service17Do mpreg.Def[func(ctx context.Context, seed uint64, a float32, b *Struct187, c any) (struct {
+	Result  float32   "json:\"result\""
+	Result2 []float32 "json:\"result2\""
+}, error)] = "Service17.Do"
 
-func init() {
-	exact.Declare(Service17Do, Service17Client.Do)
-}
+var (
+	_Service17_form = exact.NewForm(nil, nil)
+
+	_Service17Do = exact.NewMethod(Service17Do, Service17.Do, _Service17_form, "seed,a,b+,c*;result,result2")
+)
 
 // RegisterService17 registers the methods of impl with the given locs. For options, use [Service17Registrar].
 func RegisterService17(server *mpreg.Server, impl Service17, locs ...string) error {
@@ -37,104 +42,19 @@ func (r Service17Registrar) Register(server *mpreg.Server, impl Service17, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service17Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service17Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service17Client implements [Service17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service17Client []mpreg.CallOption
 
 var _ Service17 = Service17Client{}
 
 // Do calls [Service17Do].
-func (c_ Service17Client) Do(ctx context.Context, seed uint64, a *[2]*int8, b *Struct95, c any) (result [2]Struct96, result2 []*[2]*int8, err error) {
-	err = exact.Call(ctx, Service17Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service17Client) Do(ctx context.Context, seed uint64, a float32, b *Struct187, c any) (result float32, result2 []float32, err error) {
+	err = _Service17Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service17DoOutput is the result of [Service17Do].
-type Service17DoOutput struct {
-	Result  [2]Service17Struct96Mirror `json:"result"`
-	Result2 []*[2]*int8                `json:"result2"`
-	Arg2    *[2]*int8                  `json:"arg2,omitzero"`
-	Arg3    *Service17Struct95Mirror   `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service17Struct95Mirror is the form in which exacttest.Struct95 is sent.
-type Service17Struct95Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct95"`
-	F0 *Service17Struct95Mirror `json:"F0,omitempty"`
-	F1 *struct {
-		Value *struct {
-			Value *string "json:\"value\""
-		} "json:\"value\""
-	} `json:"F1,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service17Struct95Mirror) CopyFrom(v *Struct95) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service17Struct95Mirror) CopyTo(v *Struct95) error { return exact.FromMirror(v, m) }
-
-// Service17Struct96Mirror is the form in which exacttest.Struct96 is sent.
-type Service17Struct96Mirror struct {
-	_        struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct96"`
-	Struct97 *Service17Struct97Mirror `json:"Struct97"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service17Struct96Mirror) CopyFrom(v *Struct96) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service17Struct96Mirror) CopyTo(v *Struct96) error { return exact.FromMirror(v, m) }
-
-// Service17Struct97Mirror is the form in which exacttest.Struct97 is sent.
-type Service17Struct97Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct97"`
-	F0 []byte   `json:"f1"`
-	F1 string   `json:"F1"`
-	F2 string   `json:"F2"`
-	F3 any      `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service17Struct97Mirror) CopyFrom(v *Struct97) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service17Struct97Mirror) CopyTo(v *Struct97) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct95) {
-	_ = (*struct {
-		F0    *Struct95
-		F1    ***Number
-		lock2 Mutex
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct96) {
-	_ = (*struct {
-		*Struct97 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct97) {
-	_ = (*struct {
-		F0 []byte
-		F1 Secret
-		F2 Secret
-		F3 any
-	})(runGoGenerate) // run "go generate"
 }

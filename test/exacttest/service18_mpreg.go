@@ -12,11 +12,16 @@ import (
 )
 
 // Service18Do defines [Service18.Do] for call graphs and checks.
-const Service18Do mpreg.Def[func(ctx context.Context, seed uint64, a float64, b *Service18Struct98Mirror, c any) (Service18DoOutput, error)] = "exacttest.Service18.Do"
+const Service18Do mpreg.Def[func(ctx context.Context, seed uint64, a map[int]Named189, b *Struct190, c any) (struct {
+	Result  Named194           "json:\"result\""
+	Result2 []map[int]Named189 "json:\"result2\""
+}, error)] = "Service18.Do"
 
-func init() {
-	exact.Declare(Service18Do, Service18Client.Do)
-}
+var (
+	_Service18_form = exact.NewForm([]string{"exacttest.Level", "exacttest.SecretBytes", "exacttest.Struct190.F0"}, nil)
+
+	_Service18Do = exact.NewMethod(Service18Do, Service18.Do, _Service18_form, "seed,a*,b+,c*;result,result2")
+)
 
 // RegisterService18 registers the methods of impl with the given locs. For options, use [Service18Registrar].
 func RegisterService18(server *mpreg.Server, impl Service18, locs ...string) error {
@@ -37,101 +42,19 @@ func (r Service18Registrar) Register(server *mpreg.Server, impl Service18, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service18Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service18Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service18Client implements [Service18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service18Client []mpreg.CallOption
 
 var _ Service18 = Service18Client{}
 
 // Do calls [Service18Do].
-func (c_ Service18Client) Do(ctx context.Context, seed uint64, a float64, b *Struct98, c any) (result [2]Time, result2 []float64, err error) {
-	err = exact.Call(ctx, Service18Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service18Client) Do(ctx context.Context, seed uint64, a map[int]Named189, b *Struct190, c any) (result Named194, result2 []map[int]Named189, err error) {
+	err = _Service18Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service18DoOutput is the result of [Service18Do].
-type Service18DoOutput struct {
-	Result  [2]Time                  `json:"result"`
-	Result2 []float64                `json:"result2"`
-	Arg3    *Service18Struct98Mirror `json:"arg3,omitzero"`
-	Arg4    any                      `json:"arg4,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Service18Struct98Mirror is the form in which exacttest.Struct98 is sent.
-type Service18Struct98Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct98"`
-	F0 *Service18Struct99Mirror       `json:"f1"`
-	F1 map[string]Service18TreeMirror `json:"F1"`
-	F2 []map[ID]map[string]string     `json:"f1_"`
-	F3 bool                           `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service18Struct98Mirror) CopyFrom(v *Struct98) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service18Struct98Mirror) CopyTo(v *Struct98) error { return exact.FromMirror(v, m) }
-
-// Service18Struct99Mirror is the form in which exacttest.Struct99 is sent.
-type Service18Struct99Mirror struct {
-	_  struct{}           `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct99"`
-	F0 map[string]float32 `json:"F0,string"`
-	F1 map[string][]byte  `json:"f1"`
-	F2 [2]ID              `json:"F2"`
-	F3 map[int][]byte     `json:"f1_"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service18Struct99Mirror) CopyFrom(v *Struct99) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service18Struct99Mirror) CopyTo(v *Struct99) error { return exact.FromMirror(v, m) }
-
-// Service18TreeMirror is the form in which exacttest.Tree is sent.
-type Service18TreeMirror map[string]Service18TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named100) {
-	_ = (*map[int]SecretBytes)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct98) {
-	_ = (*struct {
-		F0 *Struct99
-		F1 Tree
-		F2 []map[ID]map[string]Number
-		F3 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct99) {
-	_ = (*struct {
-		F0 map[Secret]float32
-		F1 map[Secret]URL
-		F2 [2]ID
-		F3 Named100
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service20Do defines [Service20.Do] for call graphs and checks.
-const Service20Do mpreg.Def[func(ctx context.Context, seed uint64, a map[ID]Service20BoxSecretMirror, b *Service20Struct110Mirror, c any) (Service20DoOutput, error)] = "exacttest.Service20.Do"
+const Service20Do mpreg.Def[func(ctx context.Context, seed uint64, a map[Addr]*Settings, b *Struct205, c any) (struct {
+	Result  map[int]Number       "json:\"result\""
+	Result2 []map[Addr]*Settings "json:\"result2\""
+}, error)] = "Service20.Do"
 
-func init() {
-	exact.Declare(Service20Do, Service20Client.Do)
-}
+var (
+	_Service20_form = exact.NewForm(nil, nil)
+
+	_Service20Do = exact.NewMethod(Service20Do, Service20.Do, _Service20_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService20 registers the methods of impl with the given locs. For options, use [Service20Registrar].
 func RegisterService20(server *mpreg.Server, impl Service20, locs ...string) error {
@@ -37,198 +42,19 @@ func (r Service20Registrar) Register(server *mpreg.Server, impl Service20, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service20Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service20Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service20Client implements [Service20] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service20Client []mpreg.CallOption
 
 var _ Service20 = Service20Client{}
 
 // Do calls [Service20Do].
-func (c_ Service20Client) Do(ctx context.Context, seed uint64, a map[ID]Box[Secret], b *Struct110, c any) (result RawMessage, result2 []map[ID]Box[Secret], err error) {
-	err = exact.Call(ctx, Service20Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service20Client) Do(ctx context.Context, seed uint64, a map[Addr]*Settings, b *Struct205, c any) (result map[int]Number, result2 []map[Addr]*Settings, err error) {
+	err = _Service20Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service20DoOutput is the result of [Service20Do].
-type Service20DoOutput struct {
-	Result  []byte                            `json:"result"`
-	Result2 []map[ID]Service20BoxSecretMirror `json:"result2"`
-	Arg2    map[ID]Service20BoxSecretMirror   `json:"arg2,omitzero"`
-	Arg3    *Service20Struct110Mirror         `json:"arg3,omitzero"`
-	Arg4    any                               `json:"arg4,omitzero"`
-	Changed [][]string                        `json:"changed,omitzero"`
-}
-
-// Service20BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service20BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service20Embedded113Mirror is the form in which exacttest.embedded113 is sent.
-type Service20Embedded113Mirror struct {
-	_         struct{}                                `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded113"`
-	Struct114 *Service20Struct114Mirror               `json:"Struct114"`
-	F1        []Service20Struct116Mirror              `json:"F1"`
-	F2        map[int]string                          `json:"F2,string"`
-	F3        []map[ID]map[string]Service20TreeMirror `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Embedded113Mirror) CopyFrom(v *embedded113) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Embedded113Mirror) CopyTo(v *embedded113) error { return exact.FromMirror(v, m) }
-
-// Service20Embedded115Mirror is the form in which exacttest.Embedded115 is sent.
-type Service20Embedded115Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded115"`
-	F0 string   `json:"F0"`
-	F1 []byte   `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Embedded115Mirror) CopyFrom(v *Embedded115) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Embedded115Mirror) CopyTo(v *Embedded115) error { return exact.FromMirror(v, m) }
-
-// Service20Struct110Mirror is the form in which exacttest.Struct110 is sent.
-type Service20Struct110Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct110"`
-	F0          Service20Struct111Mirror   `json:"F0"`
-	Embedded113 Service20Embedded113Mirror `json:"Embedded113"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Struct110Mirror) CopyFrom(v *Struct110) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Struct110Mirror) CopyTo(v *Struct110) error { return exact.FromMirror(v, m) }
-
-// Service20Struct111Mirror is the form in which exacttest.Struct111 is sent.
-type Service20Struct111Mirror struct {
-	_  struct{}         `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct111"`
-	F0 ID               `json:"F0"`
-	F1 ID               `json:"F1"`
-	F2 map[string][]int `json:"F2,string"`
-	F3 Time             `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Struct111Mirror) CopyFrom(v *Struct111) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Struct111Mirror) CopyTo(v *Struct111) error { return exact.FromMirror(v, m) }
-
-// Service20Struct114Mirror is the form in which exacttest.Struct114 is sent.
-type Service20Struct114Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct114"`
-	Embedded115 Service20Embedded115Mirror `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Struct114Mirror) CopyFrom(v *Struct114) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Struct114Mirror) CopyTo(v *Struct114) error { return exact.FromMirror(v, m) }
-
-// Service20Struct116Mirror is the form in which exacttest.Struct116 is sent.
-type Service20Struct116Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct116"`
-	F0 any                            `json:"F0,omitzero"`
-	F1 map[string]any                 `json:"F1"`
-	F2 map[string]Service20TreeMirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service20Struct116Mirror) CopyFrom(v *Struct116) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service20Struct116Mirror) CopyTo(v *Struct116) error { return exact.FromMirror(v, m) }
-
-// Service20TreeMirror is the form in which exacttest.Tree is sent.
-type Service20TreeMirror map[string]Service20TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded115) {
-	_ = (*struct {
-		F0 Number
-		F1 URL
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named112) {
-	_ = (*map[Secret][]int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct110) {
-	_ = (*struct {
-		F0          Struct111
-		embedded113 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct111) {
-	_ = (*struct {
-		F0 ID
-		F1 ID
-		F2 Named112
-		F3 Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct114) {
-	_ = (*struct {
-		Embedded115 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct116) {
-	_ = (*struct {
-		F0 any
-		F1 map[string]any
-		F2 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded113) {
-	_ = (*struct {
-		*Struct114 "json:\"-\" xml:\"-\""
-		F1         []Struct116
-		F2         map[int]Number
-		F3         []map[ID]Tree
-	})(runGoGenerate) // run "go generate"
 }

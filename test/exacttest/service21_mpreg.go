@@ -12,11 +12,16 @@ import (
 )
 
 // Service21Do defines [Service21.Do] for call graphs and checks.
-const Service21Do mpreg.Def[func(ctx context.Context, seed uint64, a int, b *Service21Struct117Mirror, c any) (Service21DoOutput, error)] = "exacttest.Service21.Do"
+const Service21Do mpreg.Def[func(ctx context.Context, seed uint64, a map[int][]Named225, b *Struct226, c any) (struct {
+	Result  Addr                 "json:\"result\""
+	Result2 []map[int][]Named225 "json:\"result2\""
+}, error)] = "Service21.Do"
 
-func init() {
-	exact.Declare(Service21Do, Service21Client.Do)
-}
+var (
+	_Service21_form = exact.NewForm(nil, nil)
+
+	_Service21Do = exact.NewMethod(Service21Do, Service21.Do, _Service21_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService21 registers the methods of impl with the given locs. For options, use [Service21Registrar].
 func RegisterService21(server *mpreg.Server, impl Service21, locs ...string) error {
@@ -37,78 +42,19 @@ func (r Service21Registrar) Register(server *mpreg.Server, impl Service21, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service21Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service21Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service21Client implements [Service21] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service21Client []mpreg.CallOption
 
 var _ Service21 = Service21Client{}
 
 // Do calls [Service21Do].
-func (c_ Service21Client) Do(ctx context.Context, seed uint64, a int, b *Struct117, c any) (result Addr, result2 []int, err error) {
-	err = exact.Call(ctx, Service21Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service21Client) Do(ctx context.Context, seed uint64, a map[int][]Named225, b *Struct226, c any) (result Addr, result2 []map[int][]Named225, err error) {
+	err = _Service21Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service21DoOutput is the result of [Service21Do].
-type Service21DoOutput struct {
-	Result  Addr                      `json:"result"`
-	Result2 []int                     `json:"result2"`
-	Arg3    *Service21Struct117Mirror `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service21Struct117Mirror is the form in which exacttest.Struct117 is sent.
-type Service21Struct117Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct117"`
-	F0 []byte                   `json:"F0"`
-	F1 float64                  `json:"F1,omitzero"`
-	F2 Service21Struct118Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service21Struct117Mirror) CopyFrom(v *Struct117) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service21Struct117Mirror) CopyTo(v *Struct117) error { return exact.FromMirror(v, m) }
-
-// Service21Struct118Mirror is the form in which exacttest.Struct118 is sent.
-type Service21Struct118Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct118"`
-	F1 []Duration                `json:"f1"`
-	F2 *Service21Struct118Mirror `json:"F2,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service21Struct118Mirror) CopyFrom(v *Struct118) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service21Struct118Mirror) CopyTo(v *Struct118) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct117) {
-	_ = (*struct {
-		F0 SecretBytes
-		F1 float64
-		F2 Struct118
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct118) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    []Duration
-		F2    *Struct118
-	})(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service23Do defines [Service23.Do] for call graphs and checks.
-const Service23Do mpreg.Def[func(ctx context.Context, seed uint64, a int8, b *Service23Struct123Mirror, c any) (Service23DoOutput, error)] = "exacttest.Service23.Do"
+const Service23Do mpreg.Def[func(ctx context.Context, seed uint64, a [2]string, b *Struct239, c any) (struct {
+	Result  [2]Named243 "json:\"result\""
+	Result2 [][2]string "json:\"result2\""
+}, error)] = "Service23.Do"
 
-func init() {
-	exact.Declare(Service23Do, Service23Client.Do)
-}
+var (
+	_Service23_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Secret", "exacttest.Struct240.F0", "exacttest.Struct241.F0", "exacttest.Struct242"}, nil)
+
+	_Service23Do = exact.NewMethod(Service23Do, Service23.Do, _Service23_form, "seed,a,b*,c*;result,result2")
+)
 
 // RegisterService23 registers the methods of impl with the given locs. For options, use [Service23Registrar].
 func RegisterService23(server *mpreg.Server, impl Service23, locs ...string) error {
@@ -37,123 +42,19 @@ func (r Service23Registrar) Register(server *mpreg.Server, impl Service23, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service23Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service23Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service23Client implements [Service23] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service23Client []mpreg.CallOption
 
 var _ Service23 = Service23Client{}
 
 // Do calls [Service23Do].
-func (c_ Service23Client) Do(ctx context.Context, seed uint64, a int8, b *Struct123, c any) (result *[]Duration, result2 []int8, err error) {
-	err = exact.Call(ctx, Service23Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service23Client) Do(ctx context.Context, seed uint64, a [2]string, b *Struct239, c any) (result [2]Named243, result2 [][2]string, err error) {
+	err = _Service23Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service23DoOutput is the result of [Service23Do].
-type Service23DoOutput struct {
-	Result *struct {
-		Value []Duration "json:\"value\""
-	} `json:"result"`
-	Result2 []int8                    `json:"result2"`
-	Arg3    *Service23Struct123Mirror `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service23BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service23BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service23BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service23BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service23Embedded124Mirror is the form in which exacttest.embedded124 is sent.
-type Service23Embedded124Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded124"`
-	Embedded125 Service23Embedded125Mirror `json:"Embedded125"`
-	F1          [2]*struct {
-		Value map[string]any "json:\"value\""
-	} `json:"f1"`
-	F3 *Service23Embedded124Mirror `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service23Embedded124Mirror) CopyFrom(v *embedded124) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service23Embedded124Mirror) CopyTo(v *embedded124) error { return exact.FromMirror(v, m) }
-
-// Service23Embedded125Mirror is the form in which exacttest.embedded125 is sent.
-type Service23Embedded125Mirror struct {
-	_  struct{}                            `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded125"`
-	F0 map[string]Service23BoxSecretMirror `json:"F0_,omitzero"`
-	F1 string                              `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service23Embedded125Mirror) CopyFrom(v *embedded125) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service23Embedded125Mirror) CopyTo(v *embedded125) error { return exact.FromMirror(v, m) }
-
-// Service23Struct123Mirror is the form in which exacttest.Struct123 is sent.
-type Service23Struct123Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct123"`
-	Embedded124 Service23Embedded124Mirror `json:"Embedded124,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service23Struct123Mirror) CopyFrom(v *Struct123) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service23Struct123Mirror) CopyTo(v *Struct123) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named126) {
-	_ = (**map[string]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct123) {
-	_ = (*struct {
-		embedded124 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded124) {
-	_ = (*struct {
-		embedded125 "json:\"-\" xml:\"-\""
-		F1          [2]Named126
-		lock2       Mutex
-		F3          *embedded124
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded125) {
-	_ = (*struct {
-		F0 map[string]Box[Secret]
-		F1 string
-	})(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service24Do defines [Service24.Do] for call graphs and checks.
-const Service24Do mpreg.Def[func(ctx context.Context, seed uint64, a Service24Struct127Mirror, b *Service24Struct128Mirror, c any) (Service24DoOutput, error)] = "exacttest.Service24.Do"
+const Service24Do mpreg.Def[func(ctx context.Context, seed uint64, a float64, b *Struct244, c any) (struct {
+	Result  Named255  "json:\"result\""
+	Result2 []float64 "json:\"result2\""
+}, error)] = "Service24.Do"
 
-func init() {
-	exact.Declare(Service24Do, Service24Client.Do)
-}
+var (
+	_Service24_form = exact.NewForm(nil, nil)
+
+	_Service24Do = exact.NewMethod(Service24Do, Service24.Do, _Service24_form, "seed,a,b+,c*;result,result2")
+)
 
 // RegisterService24 registers the methods of impl with the given locs. For options, use [Service24Registrar].
 func RegisterService24(server *mpreg.Server, impl Service24, locs ...string) error {
@@ -37,63 +42,19 @@ func (r Service24Registrar) Register(server *mpreg.Server, impl Service24, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service24Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service24Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service24Client implements [Service24] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service24Client []mpreg.CallOption
 
 var _ Service24 = Service24Client{}
 
 // Do calls [Service24Do].
-func (c_ Service24Client) Do(ctx context.Context, seed uint64, a Struct127, b *Struct128, c any) (result Duration, result2 []Struct127, err error) {
-	err = exact.Call(ctx, Service24Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service24Client) Do(ctx context.Context, seed uint64, a float64, b *Struct244, c any) (result Named255, result2 []float64, err error) {
+	err = _Service24Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service24DoOutput is the result of [Service24Do].
-type Service24DoOutput struct {
-	Result  Duration                   `json:"result"`
-	Result2 []Service24Struct127Mirror `json:"result2"`
-	Arg2    Service24Struct127Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service24Struct128Mirror  `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service24Struct127Mirror is the form in which exacttest.Struct127 is sent.
-type Service24Struct127Mirror struct {
-	_  struct{}  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct127"`
-	F0 [2][]byte `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service24Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service24Struct127Mirror) CopyTo(v *Struct127) error { return exact.FromMirror(v, m) }
-
-// Service24Struct128Mirror is the form in which exacttest.Struct128 is sent.
-type Service24Struct128Mirror struct {
-	_  struct{}      `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct128"`
-	F0 map[ID]uint64 `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service24Struct128Mirror) CopyFrom(v *Struct128) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service24Struct128Mirror) CopyTo(v *Struct128) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct127) {
-	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct128) {
-	_ = (*struct{ F0 map[ID]uint64 })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service25Do defines [Service25.Do] for call graphs and checks.
-const Service25Do mpreg.Def[func(ctx context.Context, seed uint64, a Service25Struct129Mirror, b *Service25Struct134Mirror, c any) (Service25DoOutput, error)] = "exacttest.Service25.Do"
+const Service25Do mpreg.Def[func(ctx context.Context, seed uint64, a **RawMessage, b *Struct256, c any) (struct {
+	Result  float64        "json:\"result\""
+	Result2 []**RawMessage "json:\"result2\""
+}, error)] = "Service25.Do"
 
-func init() {
-	exact.Declare(Service25Do, Service25Client.Do)
-}
+var (
+	_Service25_form = exact.NewForm(nil, nil)
+
+	_Service25Do = exact.NewMethod(Service25Do, Service25.Do, _Service25_form, "seed,a+,b*,c*;result,result2")
+)
 
 // RegisterService25 registers the methods of impl with the given locs. For options, use [Service25Registrar].
 func RegisterService25(server *mpreg.Server, impl Service25, locs ...string) error {
@@ -37,159 +42,19 @@ func (r Service25Registrar) Register(server *mpreg.Server, impl Service25, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service25Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service25Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service25Client implements [Service25] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service25Client []mpreg.CallOption
 
 var _ Service25 = Service25Client{}
 
 // Do calls [Service25Do].
-func (c_ Service25Client) Do(ctx context.Context, seed uint64, a Struct129, b *Struct134, c any) (result any, result2 []Struct129, err error) {
-	err = exact.Call(ctx, Service25Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service25Client) Do(ctx context.Context, seed uint64, a **RawMessage, b *Struct256, c any) (result float64, result2 []**RawMessage, err error) {
+	err = _Service25Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service25DoOutput is the result of [Service25Do].
-type Service25DoOutput struct {
-	Result  any                        `json:"result"`
-	Result2 []Service25Struct129Mirror `json:"result2"`
-	Arg2    Service25Struct129Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service25Struct134Mirror  `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service25BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service25BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service25BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service25BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service25Struct129Mirror is the form in which exacttest.Struct129 is sent.
-type Service25Struct129Mirror struct {
-	_  struct{}                        `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct129"`
-	F0 map[ID]Service25Struct130Mirror `json:"F0"`
-	F1 *struct {
-		Value map[int][]byte "json:\"value\""
-	} `json:"F1"`
-	F2 map[int]Time             `json:"F2"`
-	F3 Service25Struct132Mirror `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service25Struct129Mirror) CopyFrom(v *Struct129) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service25Struct129Mirror) CopyTo(v *Struct129) error { return exact.FromMirror(v, m) }
-
-// Service25Struct130Mirror is the form in which exacttest.Struct130 is sent.
-type Service25Struct130Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct130"`
-	F0 float64  `json:"F0,string"`
-	F1 []byte   `json:"f1"`
-	F2 float32  `json:"F2"`
-	F3 []byte   `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service25Struct130Mirror) CopyFrom(v *Struct130) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service25Struct130Mirror) CopyTo(v *Struct130) error { return exact.FromMirror(v, m) }
-
-// Service25Struct132Mirror is the form in which exacttest.Struct132 is sent.
-type Service25Struct132Mirror struct {
-	_  struct{}                         `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct132"`
-	F0 map[string]any                   `json:"F0,omitzero"`
-	F1 map[int]Service25BoxSecretMirror `json:"F1"`
-	F2 Addr                             `json:"F2,string"`
-	F3 *Service25Struct132Mirror        `json:"F3,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service25Struct132Mirror) CopyFrom(v *Struct132) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service25Struct132Mirror) CopyTo(v *Struct132) error { return exact.FromMirror(v, m) }
-
-// Service25Struct134Mirror is the form in which exacttest.Struct134 is sent.
-type Service25Struct134Mirror struct {
-	_  struct{}   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct134"`
-	F0 [2]bool    `json:"F0,omitzero"`
-	F1 *[2][]byte `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service25Struct134Mirror) CopyFrom(v *Struct134) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service25Struct134Mirror) CopyTo(v *Struct134) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named131) {
-	_ = (*map[ID]Struct130)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named133) {
-	_ = (*map[string]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct129) {
-	_ = (*struct {
-		F0 Named131
-		F1 *map[int]URL
-		F2 map[int]Time
-		F3 Struct132
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct130) {
-	_ = (*struct {
-		F0 float64
-		F1 URL
-		F2 float32
-		F3 RawMessage
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct132) {
-	_ = (*struct {
-		F0 Named133
-		F1 map[int]Box[Secret]
-		F2 Addr
-		F3 *Struct132
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct134) {
-	_ = (*struct {
-		F0 [2]bool
-		F1 *[2]URL
-	})(runGoGenerate) // run "go generate"
 }

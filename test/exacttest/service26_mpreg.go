@@ -12,11 +12,16 @@ import (
 )
 
 // Service26Do defines [Service26.Do] for call graphs and checks.
-const Service26Do mpreg.Def[func(ctx context.Context, seed uint64, a [2]*Service26Struct135Mirror, b *Service26Struct136Mirror, c any) (Service26DoOutput, error)] = "exacttest.Service26.Do"
+const Service26Do mpreg.Def[func(ctx context.Context, seed uint64, a Struct262, b *Struct267, c any) (struct {
+	Result  [2]Named272 "json:\"result\""
+	Result2 []Struct262 "json:\"result2\""
+}, error)] = "Service26.Do"
 
-func init() {
-	exact.Declare(Service26Do, Service26Client.Do)
-}
+var (
+	_Service26_form = exact.NewForm([]string{"exacttest.Level", "exacttest.Secret", "exacttest.Shadowing.Record.ID", "exacttest.Struct268", "exacttest.Struct268.F0", "exacttest.Struct268.F1", "exacttest.Struct268.F2"}, nil)
+
+	_Service26Do = exact.NewMethod(Service26Do, Service26.Do, _Service26_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService26 registers the methods of impl with the given locs. For options, use [Service26Registrar].
 func RegisterService26(server *mpreg.Server, impl Service26, locs ...string) error {
@@ -37,125 +42,19 @@ func (r Service26Registrar) Register(server *mpreg.Server, impl Service26, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service26Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service26Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service26Client implements [Service26] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service26Client []mpreg.CallOption
 
 var _ Service26 = Service26Client{}
 
 // Do calls [Service26Do].
-func (c_ Service26Client) Do(ctx context.Context, seed uint64, a [2]*Struct135, b *Struct136, c any) (result [2]Named141, result2 [][2]*Struct135, err error) {
-	err = exact.Call(ctx, Service26Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service26Client) Do(ctx context.Context, seed uint64, a Struct262, b *Struct267, c any) (result [2]Named272, result2 []Struct262, err error) {
+	err = _Service26Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service26DoOutput is the result of [Service26Do].
-type Service26DoOutput struct {
-	Result  [2]map[int]map[string]Duration `json:"result"`
-	Result2 [][2]*Service26Struct135Mirror `json:"result2"`
-	Arg2    [2]*Service26Struct135Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service26Struct136Mirror      `json:"arg3,omitzero"`
-	Arg4    any                            `json:"arg4,omitzero"`
-	Changed [][]string                     `json:"changed,omitzero"`
-}
-
-// Service26Struct135Mirror is the form in which exacttest.Struct135 is sent.
-type Service26Struct135Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct135"`
-	F0 []byte   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service26Struct135Mirror) CopyFrom(v *Struct135) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service26Struct135Mirror) CopyTo(v *Struct135) error { return exact.FromMirror(v, m) }
-
-// Service26Struct136Mirror is the form in which exacttest.Struct136 is sent.
-type Service26Struct136Mirror struct {
-	_  struct{}                          `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct136"`
-	F1 map[ID][]Service26Struct137Mirror `json:"F1"`
-	F2 map[int]Service26Struct139Mirror  `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service26Struct136Mirror) CopyFrom(v *Struct136) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service26Struct136Mirror) CopyTo(v *Struct136) error { return exact.FromMirror(v, m) }
-
-// Service26Struct137Mirror is the form in which exacttest.Struct137 is sent.
-type Service26Struct137Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct137"`
-	F0 ID       `json:"F0_"`
-	F1 BigInt   `json:"F0"`
-	F2 []byte   `json:"F2"`
-	F3 bool     `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service26Struct137Mirror) CopyFrom(v *Struct137) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service26Struct137Mirror) CopyTo(v *Struct137) error { return exact.FromMirror(v, m) }
-
-// Service26Struct139Mirror is the form in which exacttest.Struct139 is sent.
-type Service26Struct139Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct139"`
-	F0 Duration `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service26Struct139Mirror) CopyFrom(v *Struct139) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service26Struct139Mirror) CopyTo(v *Struct139) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named138) {
-	_ = (*map[ID][]Struct137)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named140) {
-	_ = (*map[string]Duration)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named141) {
-	_ = (*map[int]Named140)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct135) {
-	_ = (*struct{ F0 URL })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct136) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    Named138
-		F2    map[int]Struct139
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct137) {
-	_ = (*struct {
-		F0 ID
-		F1 BigInt
-		F2 URL
-		F3 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct139) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
 }

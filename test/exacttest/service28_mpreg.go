@@ -12,11 +12,16 @@ import (
 )
 
 // Service28Do defines [Service28.Do] for call graphs and checks.
-const Service28Do mpreg.Def[func(ctx context.Context, seed uint64, a string, b *Service28Struct148Mirror, c any) (Service28DoOutput, error)] = "exacttest.Service28.Do"
+const Service28Do mpreg.Def[func(ctx context.Context, seed uint64, a float32, b *Struct280, c any) (struct {
+	Result  map[string]any "json:\"result\""
+	Result2 []float32      "json:\"result2\""
+}, error)] = "Service28.Do"
 
-func init() {
-	exact.Declare(Service28Do, Service28Client.Do)
-}
+var (
+	_Service28_form = exact.NewForm(nil, nil)
+
+	_Service28Do = exact.NewMethod(Service28Do, Service28.Do, _Service28_form, "seed,a,b*,c*;result,result2")
+)
 
 // RegisterService28 registers the methods of impl with the given locs. For options, use [Service28Registrar].
 func RegisterService28(server *mpreg.Server, impl Service28, locs ...string) error {
@@ -37,111 +42,19 @@ func (r Service28Registrar) Register(server *mpreg.Server, impl Service28, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service28Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service28Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service28Client implements [Service28] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service28Client []mpreg.CallOption
 
 var _ Service28 = Service28Client{}
 
 // Do calls [Service28Do].
-func (c_ Service28Client) Do(ctx context.Context, seed uint64, a Number, b *Struct148, c any) (result []map[Secret][]Tree, result2 []Number, err error) {
-	err = exact.Call(ctx, Service28Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service28Client) Do(ctx context.Context, seed uint64, a float32, b *Struct280, c any) (result map[string]any, result2 []float32, err error) {
+	err = _Service28Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service28DoOutput is the result of [Service28Do].
-type Service28DoOutput struct {
-	Result  []map[string][]map[string]Service28TreeMirror `json:"result"`
-	Result2 []string                                      `json:"result2"`
-	Arg3    *Service28Struct148Mirror                     `json:"arg3,omitzero"`
-	Arg4    any                                           `json:"arg4,omitzero"`
-	Changed [][]string                                    `json:"changed,omitzero"`
-}
-
-// Service28Embedded149Mirror is the form in which exacttest.Embedded149 is sent.
-type Service28Embedded149Mirror struct {
-	_  struct{}                            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded149"`
-	F0 map[string]Service28Struct150Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service28Embedded149Mirror) CopyFrom(v *Embedded149) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service28Embedded149Mirror) CopyTo(v *Embedded149) error { return exact.FromMirror(v, m) }
-
-// Service28Struct148Mirror is the form in which exacttest.Struct148 is sent.
-type Service28Struct148Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct148"`
-	F0          BigInt                     `json:"F0"`
-	Embedded149 Service28Embedded149Mirror `json:"Embedded149,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service28Struct148Mirror) CopyFrom(v *Struct148) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service28Struct148Mirror) CopyTo(v *Struct148) error { return exact.FromMirror(v, m) }
-
-// Service28Struct150Mirror is the form in which exacttest.Struct150 is sent.
-type Service28Struct150Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct150"`
-	F0 Duration `json:"F0,string"`
-	F1 []byte   `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service28Struct150Mirror) CopyFrom(v *Struct150) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service28Struct150Mirror) CopyTo(v *Struct150) error { return exact.FromMirror(v, m) }
-
-// Service28TreeMirror is the form in which exacttest.Tree is sent.
-type Service28TreeMirror map[string]Service28TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded149) {
-	_ = (*struct{ F0 Named151 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named151) {
-	_ = (*map[string]Struct150)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct148) {
-	_ = (*struct {
-		F0          BigInt
-		lock1       Mutex
-		Embedded149 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct150) {
-	_ = (*struct {
-		F0 Duration
-		F1 SecretBytes
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

@@ -12,13 +12,16 @@ import (
 )
 
 // Service29Do defines [Service29.Do] for call graphs and checks.
-const Service29Do mpreg.Def[func(ctx context.Context, seed uint64, a *struct {
-	Value *[2][]byte "json:\"value\""
-}, b *Service29Struct153Mirror, c any) (Service29DoOutput, error)] = "exacttest.Service29.Do"
+const Service29Do mpreg.Def[func(ctx context.Context, seed uint64, a []map[Addr]map[Color]int, b *Struct293, c any) (struct {
+	Result  Time                       "json:\"result\""
+	Result2 [][]map[Addr]map[Color]int "json:\"result2\""
+}, error)] = "Service29.Do"
 
-func init() {
-	exact.Declare(Service29Do, Service29Client.Do)
-}
+var (
+	_Service29_form = exact.NewForm(nil, nil)
+
+	_Service29Do = exact.NewMethod(Service29Do, Service29.Do, _Service29_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService29 registers the methods of impl with the given locs. For options, use [Service29Registrar].
 func RegisterService29(server *mpreg.Server, impl Service29, locs ...string) error {
@@ -39,147 +42,19 @@ func (r Service29Registrar) Register(server *mpreg.Server, impl Service29, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service29Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service29Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service29Client implements [Service29] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service29Client []mpreg.CallOption
 
 var _ Service29 = Service29Client{}
 
 // Do calls [Service29Do].
-func (c_ Service29Client) Do(ctx context.Context, seed uint64, a **Named152, b *Struct153, c any) (result Struct157, result2 []**Named152, err error) {
-	err = exact.Call(ctx, Service29Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service29Client) Do(ctx context.Context, seed uint64, a []map[Addr]map[Color]int, b *Struct293, c any) (result Time, result2 [][]map[Addr]map[Color]int, err error) {
+	err = _Service29Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service29DoOutput is the result of [Service29Do].
-type Service29DoOutput struct {
-	Result  Service29Struct157Mirror `json:"result"`
-	Result2 []*struct {
-		Value *[2][]byte "json:\"value\""
-	} `json:"result2"`
-	Arg2 *struct {
-		Value *[2][]byte "json:\"value\""
-	} `json:"arg2,omitzero"`
-	Arg3    *Service29Struct153Mirror `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service29Embedded156Mirror is the form in which exacttest.Embedded156 is sent.
-type Service29Embedded156Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded156"`
-	F0 Duration `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service29Embedded156Mirror) CopyFrom(v *Embedded156) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service29Embedded156Mirror) CopyTo(v *Embedded156) error { return exact.FromMirror(v, m) }
-
-// Service29Struct153Mirror is the form in which exacttest.Struct153 is sent.
-type Service29Struct153Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct153"`
-	F0 *Service29Struct154Mirror      `json:"F0"`
-	F1 map[string]Service29TreeMirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service29Struct153Mirror) CopyFrom(v *Struct153) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service29Struct153Mirror) CopyTo(v *Struct153) error { return exact.FromMirror(v, m) }
-
-// Service29Struct154Mirror is the form in which exacttest.Struct154 is sent.
-type Service29Struct154Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct154"`
-	F0          [2]string                  `json:"F0"`
-	Embedded156 Service29Embedded156Mirror `json:"Embedded156"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service29Struct154Mirror) CopyFrom(v *Struct154) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service29Struct154Mirror) CopyTo(v *Struct154) error { return exact.FromMirror(v, m) }
-
-// Service29Struct157Mirror is the form in which exacttest.Struct157 is sent.
-type Service29Struct157Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct157"`
-	F1 Service29Struct158Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service29Struct157Mirror) CopyFrom(v *Struct157) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service29Struct157Mirror) CopyTo(v *Struct157) error { return exact.FromMirror(v, m) }
-
-// Service29Struct158Mirror is the form in which exacttest.Struct158 is sent.
-type Service29Struct158Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct158"`
-	F0 any      `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service29Struct158Mirror) CopyFrom(v *Struct158) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service29Struct158Mirror) CopyTo(v *Struct158) error { return exact.FromMirror(v, m) }
-
-// Service29TreeMirror is the form in which exacttest.Tree is sent.
-type Service29TreeMirror map[string]Service29TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded156) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named152) {
-	_ = (*[2][]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named155) {
-	_ = (*[2]Number)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct153) {
-	_ = (*struct {
-		F0 *Struct154
-		F1 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct154) {
-	_ = (*struct {
-		F0          Named155
-		Embedded156 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct157) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    Struct158
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct158) {
-	_ = (*struct{ F0 any })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service2Do defines [Service2.Do] for call graphs and checks.
-const Service2Do mpreg.Def[func(ctx context.Context, seed uint64, a *Service2Struct11Mirror, b *Service2Struct15Mirror, c any) (Service2DoOutput, error)] = "exacttest.Service2.Do"
+const Service2Do mpreg.Def[func(ctx context.Context, seed uint64, a Named17, b *Struct18, c any) (struct {
+	Result  float32   "json:\"result\""
+	Result2 []Named17 "json:\"result2\""
+}, error)] = "Service2.Do"
 
-func init() {
-	exact.Declare(Service2Do, Service2Client.Do)
-}
+var (
+	_Service2_form = exact.NewForm([]string{"exacttest.Level", "exacttest.Secret", "exacttest.Struct19.F0"}, nil)
+
+	_Service2Do = exact.NewMethod(Service2Do, Service2.Do, _Service2_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService2 registers the methods of impl with the given locs. For options, use [Service2Registrar].
 func RegisterService2(server *mpreg.Server, impl Service2, locs ...string) error {
@@ -37,140 +42,19 @@ func (r Service2Registrar) Register(server *mpreg.Server, impl Service2, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service2Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service2Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service2Client implements [Service2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service2Client []mpreg.CallOption
 
 var _ Service2 = Service2Client{}
 
 // Do calls [Service2Do].
-func (c_ Service2Client) Do(ctx context.Context, seed uint64, a *Struct11, b *Struct15, c any) (result Named16, result2 []*Struct11, err error) {
-	err = exact.Call(ctx, Service2Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service2Client) Do(ctx context.Context, seed uint64, a Named17, b *Struct18, c any) (result float32, result2 []Named17, err error) {
+	err = _Service2Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service2DoOutput is the result of [Service2Do].
-type Service2DoOutput struct {
-	Result  [][]float64               `json:"result"`
-	Result2 []*Service2Struct11Mirror `json:"result2"`
-	Arg2    *Service2Struct11Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service2Struct15Mirror   `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service2BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service2BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service2BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service2BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service2Embedded12Mirror is the form in which exacttest.Embedded12 is sent.
-type Service2Embedded12Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded12"`
-	F0 Service2BoxSecretMirror `json:"F0,string"`
-	F2 float32                 `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service2Embedded12Mirror) CopyFrom(v *Embedded12) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service2Embedded12Mirror) CopyTo(v *Embedded12) error { return exact.FromMirror(v, m) }
-
-// Service2Struct11Mirror is the form in which exacttest.Struct11 is sent.
-type Service2Struct11Mirror struct {
-	_          struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct11"`
-	Embedded12 Service2Embedded12Mirror `json:"Embedded12"`
-	F1         *Service2Struct11Mirror  `json:"f1"`
-	F2         map[ID]ID                `json:"F2,omitzero"`
-	F3         map[string][]byte        `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service2Struct11Mirror) CopyFrom(v *Struct11) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service2Struct11Mirror) CopyTo(v *Struct11) error { return exact.FromMirror(v, m) }
-
-// Service2Struct15Mirror is the form in which exacttest.Struct15 is sent.
-type Service2Struct15Mirror struct {
-	_  struct{}   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct15"`
-	F0 map[ID]int `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service2Struct15Mirror) CopyFrom(v *Struct15) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service2Struct15Mirror) CopyTo(v *Struct15) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded12) {
-	_ = (*struct {
-		F0    Box[Secret]
-		lock1 Mutex
-		F2    float32
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named13) {
-	_ = (*map[ID]ID)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named14) {
-	_ = (*map[Secret]SecretBytes)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named16) {
-	_ = (*[][]float64)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct11) {
-	_ = (*struct {
-		Embedded12 "json:\"-\" xml:\"-\""
-		F1         *Struct11
-		F2         Named13
-		F3         Named14
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct15) {
-	_ = (*struct{ F0 map[ID]Level })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service31Do defines [Service31.Do] for call graphs and checks.
-const Service31Do mpreg.Def[func(ctx context.Context, seed uint64, a Service31Struct168Mirror, b *Service31Struct171Mirror, c any) (Service31DoOutput, error)] = "exacttest.Service31.Do"
+const Service31Do mpreg.Def[func(ctx context.Context, seed uint64, a Struct313, b *Struct314, c any) (struct {
+	Result  Struct323   "json:\"result\""
+	Result2 []Struct313 "json:\"result2\""
+}, error)] = "Service31.Do"
 
-func init() {
-	exact.Declare(Service31Do, Service31Client.Do)
-}
+var (
+	_Service31_form = exact.NewForm([]string{"exacttest.Level", "exacttest.Secret", "exacttest.Struct314.Struct315.F0", "exacttest.Struct314.Struct315.F2", "exacttest.Struct314.Struct317.F2", "exacttest.Struct316", "exacttest.Struct316.F2", "exacttest.Struct322", "exacttest.Struct322.F2", "exacttest.Struct322.F3", "exacttest.Struct323", "exacttest.Struct325"}, nil)
+
+	_Service31Do = exact.NewMethod(Service31Do, Service31.Do, _Service31_form, "seed,a,b*,c*;result,result2")
+)
 
 // RegisterService31 registers the methods of impl with the given locs. For options, use [Service31Registrar].
 func RegisterService31(server *mpreg.Server, impl Service31, locs ...string) error {
@@ -37,177 +42,19 @@ func (r Service31Registrar) Register(server *mpreg.Server, impl Service31, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service31Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service31Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service31Client implements [Service31] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service31Client []mpreg.CallOption
 
 var _ Service31 = Service31Client{}
 
 // Do calls [Service31Do].
-func (c_ Service31Client) Do(ctx context.Context, seed uint64, a Struct168, b *Struct171, c any) (result Box[Secret], result2 []Struct168, err error) {
-	err = exact.Call(ctx, Service31Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service31Client) Do(ctx context.Context, seed uint64, a Struct313, b *Struct314, c any) (result Struct323, result2 []Struct313, err error) {
+	err = _Service31Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service31DoOutput is the result of [Service31Do].
-type Service31DoOutput struct {
-	Result  Service31BoxSecretMirror   `json:"result"`
-	Result2 []Service31Struct168Mirror `json:"result2"`
-	Arg2    Service31Struct168Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service31Struct171Mirror  `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service31BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service31BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service31Embedded170Mirror is the form in which exacttest.Embedded170 is sent.
-type Service31Embedded170Mirror struct {
-	_  struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded170"`
-	F0 *Service31Embedded170Mirror `json:"F0,string"`
-	F1 uint64                      `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Embedded170Mirror) CopyFrom(v *Embedded170) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Embedded170Mirror) CopyTo(v *Embedded170) error { return exact.FromMirror(v, m) }
-
-// Service31Struct168Mirror is the form in which exacttest.Struct168 is sent.
-type Service31Struct168Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct168"`
-	F0          Service31Struct169Mirror   `json:"F0"`
-	Embedded170 Service31Embedded170Mirror `json:"Embedded170,omitzero"`
-	F2          [2][]byte                  `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Struct168Mirror) CopyFrom(v *Struct168) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Struct168Mirror) CopyTo(v *Struct168) error { return exact.FromMirror(v, m) }
-
-// Service31Struct169Mirror is the form in which exacttest.Struct169 is sent.
-type Service31Struct169Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct169"`
-	F0 []byte   `json:"F0_"`
-	F1 []byte   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Struct169Mirror) CopyFrom(v *Struct169) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Struct169Mirror) CopyTo(v *Struct169) error { return exact.FromMirror(v, m) }
-
-// Service31Struct171Mirror is the form in which exacttest.Struct171 is sent.
-type Service31Struct171Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct171"`
-	F0 Service31Struct172Mirror  `json:"F0"`
-	F1 *Service31Struct173Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Struct171Mirror) CopyFrom(v *Struct171) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Struct171Mirror) CopyTo(v *Struct171) error { return exact.FromMirror(v, m) }
-
-// Service31Struct172Mirror is the form in which exacttest.Struct172 is sent.
-type Service31Struct172Mirror struct {
-	_  struct{}       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct172"`
-	F0 map[string]any `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Struct172Mirror) CopyFrom(v *Struct172) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Struct172Mirror) CopyTo(v *Struct172) error { return exact.FromMirror(v, m) }
-
-// Service31Struct173Mirror is the form in which exacttest.Struct173 is sent.
-type Service31Struct173Mirror struct{}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service31Struct173Mirror) CopyFrom(v *Struct173) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service31Struct173Mirror) CopyTo(v *Struct173) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded170) {
-	_ = (*struct {
-		F0 *Embedded170
-		F1 uint64
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct168) {
-	_ = (*struct {
-		F0          Struct169
-		Embedded170 "json:\"-\" xml:\"-\""
-		F2          [2]URL
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct169) {
-	_ = (*struct {
-		F0 URL
-		F1 SecretBytes
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct171) {
-	_ = (*struct {
-		F0 Struct172
-		F1 *Struct173
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct172) {
-	_ = (*struct {
-		F0    map[string]any
-		lock1 Mutex
-		lock2 Mutex
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct173) {
-	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service32Do defines [Service32.Do] for call graphs and checks.
-const Service32Do mpreg.Def[func(ctx context.Context, seed uint64, a Service32Struct174Mirror, b *Service32Struct175Mirror, c any) (Service32DoOutput, error)] = "exacttest.Service32.Do"
+const Service32Do mpreg.Def[func(ctx context.Context, seed uint64, a IP, b *Struct327, c any) (struct {
+	Result  Status "json:\"result\""
+	Result2 []IP   "json:\"result2\""
+}, error)] = "Service32.Do"
 
-func init() {
-	exact.Declare(Service32Do, Service32Client.Do)
-}
+var (
+	_Service32_form = exact.NewForm(nil, nil)
+
+	_Service32Do = exact.NewMethod(Service32Do, Service32.Do, _Service32_form, "seed,a+,b+,c*;result,result2")
+)
 
 // RegisterService32 registers the methods of impl with the given locs. For options, use [Service32Registrar].
 func RegisterService32(server *mpreg.Server, impl Service32, locs ...string) error {
@@ -37,136 +42,19 @@ func (r Service32Registrar) Register(server *mpreg.Server, impl Service32, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service32Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service32Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service32Client implements [Service32] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service32Client []mpreg.CallOption
 
 var _ Service32 = Service32Client{}
 
 // Do calls [Service32Do].
-func (c_ Service32Client) Do(ctx context.Context, seed uint64, a Struct174, b *Struct175, c any) (result RawMessage, result2 []Struct174, err error) {
-	err = exact.Call(ctx, Service32Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service32Client) Do(ctx context.Context, seed uint64, a IP, b *Struct327, c any) (result Status, result2 []IP, err error) {
+	err = _Service32Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service32DoOutput is the result of [Service32Do].
-type Service32DoOutput struct {
-	Result  []byte                     `json:"result"`
-	Result2 []Service32Struct174Mirror `json:"result2"`
-	Arg2    Service32Struct174Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service32Struct175Mirror  `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service32Embedded177Mirror is the form in which exacttest.embedded177 is sent.
-type Service32Embedded177Mirror struct {
-	_         struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded177"`
-	Struct178 *Service32Struct178Mirror `json:"Struct178"`
-	F1        Service32Struct179Mirror  `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Embedded177Mirror) CopyFrom(v *embedded177) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Embedded177Mirror) CopyTo(v *embedded177) error { return exact.FromMirror(v, m) }
-
-// Service32Struct174Mirror is the form in which exacttest.Struct174 is sent.
-type Service32Struct174Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct174"`
-	F0 *Service32Struct174Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Struct174Mirror) CopyFrom(v *Struct174) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Struct174Mirror) CopyTo(v *Struct174) error { return exact.FromMirror(v, m) }
-
-// Service32Struct175Mirror is the form in which exacttest.Struct175 is sent.
-type Service32Struct175Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct175"`
-	F0 Service32Struct176Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Struct175Mirror) CopyFrom(v *Struct175) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Struct175Mirror) CopyTo(v *Struct175) error { return exact.FromMirror(v, m) }
-
-// Service32Struct176Mirror is the form in which exacttest.Struct176 is sent.
-type Service32Struct176Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct176"`
-	F0          map[string]bool            `json:"F0,omitzero"`
-	Embedded177 Service32Embedded177Mirror `json:"Embedded177,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Struct176Mirror) CopyFrom(v *Struct176) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Struct176Mirror) CopyTo(v *Struct176) error { return exact.FromMirror(v, m) }
-
-// Service32Struct178Mirror is the form in which exacttest.Struct178 is sent.
-type Service32Struct178Mirror struct{}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Struct178Mirror) CopyFrom(v *Struct178) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Struct178Mirror) CopyTo(v *Struct178) error { return exact.FromMirror(v, m) }
-
-// Service32Struct179Mirror is the form in which exacttest.Struct179 is sent.
-type Service32Struct179Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct179"`
-	F0 []byte   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service32Struct179Mirror) CopyFrom(v *Struct179) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service32Struct179Mirror) CopyTo(v *Struct179) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct174) {
-	_ = (*struct{ F0 *Struct174 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct175) {
-	_ = (*struct{ F0 Struct176 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct176) {
-	_ = (*struct {
-		F0          map[string]bool
-		embedded177 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct178) {
-	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct179) {
-	_ = (*struct{ F0 []byte })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded177) {
-	_ = (*struct {
-		*Struct178 "json:\"-\" xml:\"-\""
-		F1         Struct179
-	})(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service34Do defines [Service34.Do] for call graphs and checks.
-const Service34Do mpreg.Def[func(ctx context.Context, seed uint64, a map[ID][]byte, b *Service34Struct186Mirror, c any) (Service34DoOutput, error)] = "exacttest.Service34.Do"
+const Service34Do mpreg.Def[func(ctx context.Context, seed uint64, a float64, b *Struct340, c any) (struct {
+	Result  [2]Struct351 "json:\"result\""
+	Result2 []float64    "json:\"result2\""
+}, error)] = "Service34.Do"
 
-func init() {
-	exact.Declare(Service34Do, Service34Client.Do)
-}
+var (
+	_Service34_form = exact.NewForm([]string{"exacttest.Level", "exacttest.Struct340", "exacttest.Struct340.embedded345.F1", "exacttest.Struct340.embedded345.F2", "exacttest.Struct341", "exacttest.Struct341.Struct342.F1", "exacttest.Struct347.F0", "exacttest.Struct348"}, nil)
+
+	_Service34Do = exact.NewMethod(Service34Do, Service34.Do, _Service34_form, "seed,a,b-,c*;result,result2")
+)
 
 // RegisterService34 registers the methods of impl with the given locs. For options, use [Service34Registrar].
 func RegisterService34(server *mpreg.Server, impl Service34, locs ...string) error {
@@ -37,52 +42,19 @@ func (r Service34Registrar) Register(server *mpreg.Server, impl Service34, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service34Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service34Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service34Client implements [Service34] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service34Client []mpreg.CallOption
 
 var _ Service34 = Service34Client{}
 
 // Do calls [Service34Do].
-func (c_ Service34Client) Do(ctx context.Context, seed uint64, a map[ID]URL, b *Struct186, c any) (result float64, result2 []map[ID]URL, err error) {
-	err = exact.Call(ctx, Service34Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service34Client) Do(ctx context.Context, seed uint64, a float64, b *Struct340, c any) (result [2]Struct351, result2 []float64, err error) {
+	err = _Service34Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service34DoOutput is the result of [Service34Do].
-type Service34DoOutput struct {
-	Result  float64                   `json:"result"`
-	Result2 []map[ID][]byte           `json:"result2"`
-	Arg2    map[ID][]byte             `json:"arg2,omitzero"`
-	Arg3    *Service34Struct186Mirror `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service34Struct186Mirror is the form in which exacttest.Struct186 is sent.
-type Service34Struct186Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct186"`
-	F0 string                    `json:"F0"`
-	F1 Addr                      `json:"f1"`
-	F2 *Service34Struct186Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service34Struct186Mirror) CopyFrom(v *Struct186) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service34Struct186Mirror) CopyTo(v *Struct186) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct186) {
-	_ = (*struct {
-		F0 Number
-		F1 Addr
-		F2 *Struct186
-	})(runGoGenerate) // run "go generate"
 }

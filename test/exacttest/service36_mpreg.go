@@ -12,11 +12,16 @@ import (
 )
 
 // Service36Do defines [Service36.Do] for call graphs and checks.
-const Service36Do mpreg.Def[func(ctx context.Context, seed uint64, a *Service36Struct188Mirror, b *Service36Struct189Mirror, c any) (Service36DoOutput, error)] = "exacttest.Service36.Do"
+const Service36Do mpreg.Def[func(ctx context.Context, seed uint64, a any, b *any, c any) (struct {
+	Result  any   "json:\"result\""
+	Result2 []any "json:\"result2\""
+}, error)] = "Service36.Do"
 
-func init() {
-	exact.Declare(Service36Do, Service36Client.Do)
-}
+var (
+	_Service36_form = exact.NewForm(nil, nil)
+
+	_Service36Do = exact.NewMethod(Service36Do, Service36.Do, _Service36_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService36 registers the methods of impl with the given locs. For options, use [Service36Registrar].
 func RegisterService36(server *mpreg.Server, impl Service36, locs ...string) error {
@@ -37,235 +42,19 @@ func (r Service36Registrar) Register(server *mpreg.Server, impl Service36, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service36Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service36Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service36Client implements [Service36] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service36Client []mpreg.CallOption
 
 var _ Service36 = Service36Client{}
 
 // Do calls [Service36Do].
-func (c_ Service36Client) Do(ctx context.Context, seed uint64, a *Struct188, b *Struct189, c any) (result Named197, result2 []*Struct188, err error) {
-	err = exact.Call(ctx, Service36Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service36Client) Do(ctx context.Context, seed uint64, a any, b *any, c any) (result any, result2 []any, err error) {
+	err = _Service36Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service36DoOutput is the result of [Service36Do].
-type Service36DoOutput struct {
-	Result  map[string]Service36Struct195Mirror `json:"result"`
-	Result2 []*Service36Struct188Mirror         `json:"result2"`
-	Arg2    *Service36Struct188Mirror           `json:"arg2,omitzero"`
-	Arg3    *Service36Struct189Mirror           `json:"arg3,omitzero"`
-	Arg4    any                                 `json:"arg4,omitzero"`
-	Changed [][]string                          `json:"changed,omitzero"`
-}
-
-// Service36BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service36BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service36Embedded190Mirror is the form in which exacttest.Embedded190 is sent.
-type Service36Embedded190Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded190"`
-	F0 Service36Struct191Mirror `json:"F0"`
-	F1 Service36BoxSecretMirror `json:"F1"`
-	F2 map[ID]Duration          `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Embedded190Mirror) CopyFrom(v *Embedded190) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Embedded190Mirror) CopyTo(v *Embedded190) error { return exact.FromMirror(v, m) }
-
-// Service36Embedded192Mirror is the form in which exacttest.embedded192 is sent.
-type Service36Embedded192Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded192"`
-	F0 Addr     `json:"F0"`
-	F1 string   `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Embedded192Mirror) CopyFrom(v *embedded192) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Embedded192Mirror) CopyTo(v *embedded192) error { return exact.FromMirror(v, m) }
-
-// Service36Embedded193Mirror is the form in which exacttest.embedded193 is sent.
-type Service36Embedded193Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded193"`
-	F0 Time     `json:"F0"`
-	F1 int      `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Embedded193Mirror) CopyFrom(v *embedded193) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Embedded193Mirror) CopyTo(v *embedded193) error { return exact.FromMirror(v, m) }
-
-// Service36Struct188Mirror is the form in which exacttest.Struct188 is sent.
-type Service36Struct188Mirror struct {
-	_  struct{}          `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct188"`
-	F0 map[string]uint64 `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Struct188Mirror) CopyTo(v *Struct188) error { return exact.FromMirror(v, m) }
-
-// Service36Struct189Mirror is the form in which exacttest.Struct189 is sent.
-type Service36Struct189Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct189"`
-	F0          int                        `json:"F0,string"`
-	Embedded190 Service36Embedded190Mirror `json:"Embedded190,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Struct189Mirror) CopyFrom(v *Struct189) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Struct189Mirror) CopyTo(v *Struct189) error { return exact.FromMirror(v, m) }
-
-// Service36Struct191Mirror is the form in which exacttest.Struct191 is sent.
-type Service36Struct191Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct191"`
-	Embedded192 Service36Embedded192Mirror `json:"Embedded192"`
-	F1          *Service36Struct191Mirror  `json:"F1"`
-	Embedded193 Service36Embedded193Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Struct191Mirror) CopyFrom(v *Struct191) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Struct191Mirror) CopyTo(v *Struct191) error { return exact.FromMirror(v, m) }
-
-// Service36Struct195Mirror is the form in which exacttest.Struct195 is sent.
-type Service36Struct195Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct195"`
-	F0 Service36Struct196Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Struct195Mirror) CopyFrom(v *Struct195) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Struct195Mirror) CopyTo(v *Struct195) error { return exact.FromMirror(v, m) }
-
-// Service36Struct196Mirror is the form in which exacttest.Struct196 is sent.
-type Service36Struct196Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct196"`
-	F0 float32  `json:"F0_"`
-	F1 bool     `json:"F1"`
-	F2 uint64   `json:"F0"`
-	F3 float32  `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service36Struct196Mirror) CopyFrom(v *Struct196) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service36Struct196Mirror) CopyTo(v *Struct196) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded190) {
-	_ = (*struct {
-		F0 Struct191
-		F1 Box[Secret]
-		F2 Named194
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named194) {
-	_ = (*map[ID]Duration)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named197) {
-	_ = (*map[Secret]Struct195)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct188) {
-	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct189) {
-	_ = (*struct {
-		F0          int
-		Embedded190 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct191) {
-	_ = (*struct {
-		embedded192 "json:\"-\" xml:\"-\""
-		F1          *Struct191
-		lock2       Mutex
-		embedded193 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct195) {
-	_ = (*struct{ F0 Struct196 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct196) {
-	_ = (*struct {
-		F0 float32
-		F1 bool
-		F2 uint64
-		F3 float32
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded192) {
-	_ = (*struct {
-		F0 Addr
-		F1 Secret
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded193) {
-	_ = (*struct {
-		F0 Time
-		F1 Level
-	})(runGoGenerate) // run "go generate"
 }

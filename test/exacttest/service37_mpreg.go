@@ -12,11 +12,16 @@ import (
 )
 
 // Service37Do defines [Service37.Do] for call graphs and checks.
-const Service37Do mpreg.Def[func(ctx context.Context, seed uint64, a BigInt, b *Service37Struct198Mirror, c any) (Service37DoOutput, error)] = "exacttest.Service37.Do"
+const Service37Do mpreg.Def[func(ctx context.Context, seed uint64, a []any, b *map[string]any, c any) (struct {
+	Result  []**Time "json:\"result\""
+	Result2 [][]any  "json:\"result2\""
+}, error)] = "Service37.Do"
 
-func init() {
-	exact.Declare(Service37Do, Service37Client.Do)
-}
+var (
+	_Service37_form = exact.NewForm(nil, nil)
+
+	_Service37Do = exact.NewMethod(Service37Do, Service37.Do, _Service37_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService37 registers the methods of impl with the given locs. For options, use [Service37Registrar].
 func RegisterService37(server *mpreg.Server, impl Service37, locs ...string) error {
@@ -37,274 +42,19 @@ func (r Service37Registrar) Register(server *mpreg.Server, impl Service37, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service37Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service37Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service37Client implements [Service37] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service37Client []mpreg.CallOption
 
 var _ Service37 = Service37Client{}
 
 // Do calls [Service37Do].
-func (c_ Service37Client) Do(ctx context.Context, seed uint64, a BigInt, b *Struct198, c any) (result Named208, result2 []BigInt, err error) {
-	err = exact.Call(ctx, Service37Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service37Client) Do(ctx context.Context, seed uint64, a []any, b *map[string]any, c any) (result []**Time, result2 [][]any, err error) {
+	err = _Service37Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service37DoOutput is the result of [Service37Do].
-type Service37DoOutput struct {
-	Result  map[string]map[string]Service37BoxSecretMirror `json:"result"`
-	Result2 []BigInt                                       `json:"result2"`
-	Arg3    *Service37Struct198Mirror                      `json:"arg3,omitzero"`
-	Arg4    any                                            `json:"arg4,omitzero"`
-	Changed [][]string                                     `json:"changed,omitzero"`
-}
-
-// Service37BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service37BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service37Embedded203Mirror is the form in which exacttest.Embedded203 is sent.
-type Service37Embedded203Mirror struct {
-	_         struct{}                              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded203"`
-	Struct204 *Service37Struct204Mirror             `json:"Struct204"`
-	F1        map[ID]map[string]Service37TreeMirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Embedded203Mirror) CopyFrom(v *Embedded203) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Embedded203Mirror) CopyTo(v *Embedded203) error { return exact.FromMirror(v, m) }
-
-// Service37Struct198Mirror is the form in which exacttest.Struct198 is sent.
-type Service37Struct198Mirror struct {
-	_         struct{}                         `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct198"`
-	Struct199 *Service37Struct199Mirror        `json:"f1"`
-	F1        float64                          `json:"F1"`
-	F2        map[int]Service37Struct205Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct198Mirror) CopyFrom(v *Struct198) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct198Mirror) CopyTo(v *Struct198) error { return exact.FromMirror(v, m) }
-
-// Service37Struct199Mirror is the form in which exacttest.Struct199 is sent.
-type Service37Struct199Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct199"`
-	F0          Service37Struct200Mirror   `json:"F0,string"`
-	Embedded203 Service37Embedded203Mirror `json:"Embedded203,string"`
-	F2          Duration                   `json:"F2,omitzero"`
-	F3          []map[int]float32          `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct199Mirror) CopyFrom(v *Struct199) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct199Mirror) CopyTo(v *Struct199) error { return exact.FromMirror(v, m) }
-
-// Service37Struct200Mirror is the form in which exacttest.Struct200 is sent.
-type Service37Struct200Mirror struct {
-	_         struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct200"`
-	F0        Service37Struct201Mirror  `json:"F0,omitzero"`
-	F1        map[string]BigInt         `json:"F1,string"`
-	Struct202 *Service37Struct202Mirror `json:"Struct202"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct200Mirror) CopyFrom(v *Struct200) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct200Mirror) CopyTo(v *Struct200) error { return exact.FromMirror(v, m) }
-
-// Service37Struct201Mirror is the form in which exacttest.Struct201 is sent.
-type Service37Struct201Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct201"`
-	F0 Duration `json:"F0,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct201Mirror) CopyFrom(v *Struct201) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct201Mirror) CopyTo(v *Struct201) error { return exact.FromMirror(v, m) }
-
-// Service37Struct202Mirror is the form in which exacttest.Struct202 is sent.
-type Service37Struct202Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct202"`
-	F0 float64  `json:"F0,omitzero"`
-	F1 int      `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct202Mirror) CopyFrom(v *Struct202) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct202Mirror) CopyTo(v *Struct202) error { return exact.FromMirror(v, m) }
-
-// Service37Struct204Mirror is the form in which exacttest.Struct204 is sent.
-type Service37Struct204Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct204"`
-	F0 Service37BoxSecretMirror `json:"F0"`
-	F1 int8                     `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct204Mirror) CopyFrom(v *Struct204) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct204Mirror) CopyTo(v *Struct204) error { return exact.FromMirror(v, m) }
-
-// Service37Struct205Mirror is the form in which exacttest.Struct205 is sent.
-type Service37Struct205Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct205"`
-	F0 map[string]map[string]any `json:"F0,omitzero"`
-	F1 Service37Struct206Mirror  `json:"F1,omitzero"`
-	F2 []int                     `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct205Mirror) CopyFrom(v *Struct205) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct205Mirror) CopyTo(v *Struct205) error { return exact.FromMirror(v, m) }
-
-// Service37Struct206Mirror is the form in which exacttest.Struct206 is sent.
-type Service37Struct206Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct206"`
-	F1 float32  `json:"F1"`
-	F2 Time     `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service37Struct206Mirror) CopyFrom(v *Struct206) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service37Struct206Mirror) CopyTo(v *Struct206) error { return exact.FromMirror(v, m) }
-
-// Service37TreeMirror is the form in which exacttest.Tree is sent.
-type Service37TreeMirror map[string]Service37TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded203) {
-	_ = (*struct {
-		*Struct204 "json:\"-\" xml:\"-\""
-		F1         map[ID]Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named207) {
-	_ = (*[]Level)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named208) {
-	_ = (*map[Secret]map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct198) {
-	_ = (*struct {
-		*Struct199 "json:\"-\" xml:\"-\""
-		F1         float64
-		F2         map[int]Struct205
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct199) {
-	_ = (*struct {
-		F0          Struct200
-		Embedded203 "json:\"-\" xml:\"-\""
-		F2          Duration
-		F3          []map[int]float32
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct200) {
-	_ = (*struct {
-		F0         Struct201
-		F1         map[string]BigInt
-		*Struct202 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct201) {
-	_ = (*struct {
-		F0    Duration
-		lock1 Mutex
-		lock2 Mutex
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct202) {
-	_ = (*struct {
-		F0 float64
-		F1 int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct204) {
-	_ = (*struct {
-		F0 Box[Secret]
-		F1 int8
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct205) {
-	_ = (*struct {
-		F0 map[Secret]map[string]any
-		F1 Struct206
-		F2 Named207
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct206) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    float32
-		F2    Time
-		lock3 Mutex
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

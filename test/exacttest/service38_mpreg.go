@@ -12,11 +12,16 @@ import (
 )
 
 // Service38Do defines [Service38.Do] for call graphs and checks.
-const Service38Do mpreg.Def[func(ctx context.Context, seed uint64, a Service38Struct209Mirror, b *Service38Struct213Mirror, c any) (Service38DoOutput, error)] = "exacttest.Service38.Do"
+const Service38Do mpreg.Def[func(ctx context.Context, seed uint64, a map[string][2]int, b *map[int][2]any, c any) (struct {
+	Result  map[string]any      "json:\"result\""
+	Result2 []map[string][2]int "json:\"result2\""
+}, error)] = "Service38.Do"
 
-func init() {
-	exact.Declare(Service38Do, Service38Client.Do)
-}
+var (
+	_Service38_form = exact.NewForm(nil, nil)
+
+	_Service38Do = exact.NewMethod(Service38Do, Service38.Do, _Service38_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService38 registers the methods of impl with the given locs. For options, use [Service38Registrar].
 func RegisterService38(server *mpreg.Server, impl Service38, locs ...string) error {
@@ -37,141 +42,19 @@ func (r Service38Registrar) Register(server *mpreg.Server, impl Service38, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service38Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service38Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service38Client implements [Service38] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service38Client []mpreg.CallOption
 
 var _ Service38 = Service38Client{}
 
 // Do calls [Service38Do].
-func (c_ Service38Client) Do(ctx context.Context, seed uint64, a Struct209, b *Struct213, c any) (result uint64, result2 []Struct209, err error) {
-	err = exact.Call(ctx, Service38Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service38Client) Do(ctx context.Context, seed uint64, a map[string][2]int, b *map[int][2]any, c any) (result map[string]any, result2 []map[string][2]int, err error) {
+	err = _Service38Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service38DoOutput is the result of [Service38Do].
-type Service38DoOutput struct {
-	Result  uint64                     `json:"result"`
-	Result2 []Service38Struct209Mirror `json:"result2"`
-	Arg2    Service38Struct209Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service38Struct213Mirror  `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service38Embedded210Mirror is the form in which exacttest.Embedded210 is sent.
-type Service38Embedded210Mirror struct {
-	_         struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded210"`
-	F0        *float32                  `json:"F0__"`
-	Struct211 *Service38Struct211Mirror `json:"F0"`
-	F3        Service38Struct212Mirror  `json:"F0_"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service38Embedded210Mirror) CopyFrom(v *Embedded210) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service38Embedded210Mirror) CopyTo(v *Embedded210) error { return exact.FromMirror(v, m) }
-
-// Service38Struct209Mirror is the form in which exacttest.Struct209 is sent.
-type Service38Struct209Mirror struct {
-	_           struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct209"`
-	F0          BigInt                     `json:"F0,omitzero"`
-	F1          map[string]any             `json:"F1"`
-	F2          ID                         `json:"F2,string"`
-	Embedded210 Service38Embedded210Mirror `json:"Embedded210,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service38Struct209Mirror) CopyFrom(v *Struct209) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service38Struct209Mirror) CopyTo(v *Struct209) error { return exact.FromMirror(v, m) }
-
-// Service38Struct211Mirror is the form in which exacttest.Struct211 is sent.
-type Service38Struct211Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct211"`
-	F0 ID       `json:"F0"`
-	F1 Time     `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service38Struct211Mirror) CopyFrom(v *Struct211) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service38Struct211Mirror) CopyTo(v *Struct211) error { return exact.FromMirror(v, m) }
-
-// Service38Struct212Mirror is the form in which exacttest.Struct212 is sent.
-type Service38Struct212Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct212"`
-	F0 []byte   `json:"F0"`
-	F1 bool     `json:"F1"`
-	F2 string   `json:"F2,omitzero"`
-	F3 Duration `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service38Struct212Mirror) CopyFrom(v *Struct212) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service38Struct212Mirror) CopyTo(v *Struct212) error { return exact.FromMirror(v, m) }
-
-// Service38Struct213Mirror is the form in which exacttest.Struct213 is sent.
-type Service38Struct213Mirror struct {
-	_  struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct213"`
-	F0 map[string][2]*bool `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service38Struct213Mirror) CopyFrom(v *Struct213) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service38Struct213Mirror) CopyTo(v *Struct213) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded210) {
-	_ = (*struct {
-		F0         *float32
-		*Struct211 "json:\"-\" xml:\"-\""
-		lock2      Mutex
-		F3         Struct212
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct209) {
-	_ = (*struct {
-		F0          BigInt
-		F1          map[string]any
-		F2          ID
-		Embedded210 "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct211) {
-	_ = (*struct {
-		F0 ID
-		F1 Time
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct212) {
-	_ = (*struct {
-		F0 URL
-		F1 bool
-		F2 Number
-		F3 Duration
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct213) {
-	_ = (*struct{ F0 map[string][2]*bool })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service39Do defines [Service39.Do] for call graphs and checks.
-const Service39Do mpreg.Def[func(ctx context.Context, seed uint64, a *ID, b *Service39Struct215Mirror, c any) (Service39DoOutput, error)] = "exacttest.Service39.Do"
+const Service39Do mpreg.Def[func(ctx context.Context, seed uint64, a []Token, b *map[Token]int, c any) (struct {
+	Result  *Token    "json:\"result\""
+	Result2 [][]Token "json:\"result2\""
+}, error)] = "Service39.Do"
 
-func init() {
-	exact.Declare(Service39Do, Service39Client.Do)
-}
+var (
+	_Service39_form = exact.NewForm(nil, nil)
+
+	_Service39Do = exact.NewMethod(Service39Do, Service39.Do, _Service39_form, "seed,a+,b*,c*;result,result2")
+)
 
 // RegisterService39 registers the methods of impl with the given locs. For options, use [Service39Registrar].
 func RegisterService39(server *mpreg.Server, impl Service39, locs ...string) error {
@@ -37,139 +42,19 @@ func (r Service39Registrar) Register(server *mpreg.Server, impl Service39, locs 
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service39Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service39Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service39Client implements [Service39] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service39Client []mpreg.CallOption
 
 var _ Service39 = Service39Client{}
 
 // Do calls [Service39Do].
-func (c_ Service39Client) Do(ctx context.Context, seed uint64, a Named214, b *Struct215, c any) (result *Struct220, result2 []Named214, err error) {
-	err = exact.Call(ctx, Service39Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service39Client) Do(ctx context.Context, seed uint64, a []Token, b *map[Token]int, c any) (result *Token, result2 [][]Token, err error) {
+	err = _Service39Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service39DoOutput is the result of [Service39Do].
-type Service39DoOutput struct {
-	Result  *Service39Struct220Mirror `json:"result"`
-	Result2 []*ID                     `json:"result2"`
-	Arg2    *ID                       `json:"arg2,omitzero"`
-	Arg3    *Service39Struct215Mirror `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service39Embedded216Mirror is the form in which exacttest.embedded216 is sent.
-type Service39Embedded216Mirror struct {
-	_  struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded216"`
-	F0 bool                       `json:"F0"`
-	F1 []Service39Struct217Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service39Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service39Embedded216Mirror) CopyTo(v *embedded216) error { return exact.FromMirror(v, m) }
-
-// Service39Struct215Mirror is the form in which exacttest.Struct215 is sent.
-type Service39Struct215Mirror struct {
-	_           struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct215"`
-	F0          []byte                      `json:"F0"`
-	Embedded216 Service39Embedded216Mirror  `json:"Embedded216"`
-	F2          map[string]map[string][]any `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service39Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service39Struct215Mirror) CopyTo(v *Struct215) error { return exact.FromMirror(v, m) }
-
-// Service39Struct217Mirror is the form in which exacttest.Struct217 is sent.
-type Service39Struct217Mirror struct {
-	_  struct{}                       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct217"`
-	F0 Addr                           `json:"F0"`
-	F1 *Service39Struct217Mirror      `json:"F1,omitempty"`
-	F2 map[string]Service39TreeMirror `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service39Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service39Struct217Mirror) CopyTo(v *Struct217) error { return exact.FromMirror(v, m) }
-
-// Service39Struct220Mirror is the form in which exacttest.Struct220 is sent.
-type Service39Struct220Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct220"`
-	F0 *int8    `json:"F0,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service39Struct220Mirror) CopyFrom(v *Struct220) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service39Struct220Mirror) CopyTo(v *Struct220) error { return exact.FromMirror(v, m) }
-
-// Service39TreeMirror is the form in which exacttest.Tree is sent.
-type Service39TreeMirror map[string]Service39TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named214) {
-	_ = (**ID)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named218) {
-	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named219) {
-	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct215) {
-	_ = (*struct {
-		F0          []byte
-		embedded216 "json:\"-\" xml:\"-\""
-		F2          map[string]Named219
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct217) {
-	_ = (*struct {
-		F0 Addr
-		F1 *Struct217
-		F2 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct220) {
-	_ = (*struct {
-		F0    *int8
-		lock1 Mutex
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded216) {
-	_ = (*struct {
-		F0 bool
-		F1 Named218
-	})(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service3Do defines [Service3.Do] for call graphs and checks.
-const Service3Do mpreg.Def[func(ctx context.Context, seed uint64, a uint64, b *Service3Struct17Mirror, c any) (Service3DoOutput, error)] = "exacttest.Service3.Do"
+const Service3Do mpreg.Def[func(ctx context.Context, seed uint64, a *map[Color]URL, b *Struct20, c any) (struct {
+	Result  *map[Addr]map[Addr][]byte "json:\"result\""
+	Result2 []*map[Color]URL          "json:\"result2\""
+}, error)] = "Service3.Do"
 
-func init() {
-	exact.Declare(Service3Do, Service3Client.Do)
-}
+var (
+	_Service3_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Shadowing.Record.ID"}, nil)
+
+	_Service3Do = exact.NewMethod(Service3Do, Service3.Do, _Service3_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService3 registers the methods of impl with the given locs. For options, use [Service3Registrar].
 func RegisterService3(server *mpreg.Server, impl Service3, locs ...string) error {
@@ -37,97 +42,19 @@ func (r Service3Registrar) Register(server *mpreg.Server, impl Service3, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service3Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service3Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service3Client implements [Service3] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service3Client []mpreg.CallOption
 
 var _ Service3 = Service3Client{}
 
 // Do calls [Service3Do].
-func (c_ Service3Client) Do(ctx context.Context, seed uint64, a uint64, b *Struct17, c any) (result Duration, result2 []uint64, err error) {
-	err = exact.Call(ctx, Service3Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service3Client) Do(ctx context.Context, seed uint64, a *map[Color]URL, b *Struct20, c any) (result *map[Addr]map[Addr][]byte, result2 []*map[Color]URL, err error) {
+	err = _Service3Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service3DoOutput is the result of [Service3Do].
-type Service3DoOutput struct {
-	Result  Duration                `json:"result"`
-	Result2 []uint64                `json:"result2"`
-	Arg3    *Service3Struct17Mirror `json:"arg3,omitzero"`
-	Arg4    any                     `json:"arg4,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Service3Struct17Mirror is the form in which exacttest.Struct17 is sent.
-type Service3Struct17Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct17"`
-	F0 [][][][]byte             `json:"F0"`
-	F1 []Service3Struct19Mirror `json:"F1,omitzero"`
-	F2 bool                     `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service3Struct17Mirror) CopyFrom(v *Struct17) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service3Struct17Mirror) CopyTo(v *Struct17) error { return exact.FromMirror(v, m) }
-
-// Service3Struct19Mirror is the form in which exacttest.Struct19 is sent.
-type Service3Struct19Mirror struct {
-	_  struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct19"`
-	F0 []byte                 `json:"F0"`
-	F2 map[ID]any             `json:"F2,string"`
-	F3 Service3Struct20Mirror `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service3Struct19Mirror) CopyFrom(v *Struct19) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service3Struct19Mirror) CopyTo(v *Struct19) error { return exact.FromMirror(v, m) }
-
-// Service3Struct20Mirror is the form in which exacttest.Struct20 is sent.
-type Service3Struct20Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct20"`
-	F0 Duration `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service3Struct20Mirror) CopyFrom(v *Struct20) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service3Struct20Mirror) CopyTo(v *Struct20) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named18) {
-	_ = (*[][]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct17) {
-	_ = (*struct {
-		F0 [][]Named18
-		F1 []Struct19
-		F2 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct19) {
-	_ = (*struct {
-		F0    []byte
-		lock1 Mutex
-		F2    map[ID]any
-		F3    Struct20
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct20) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service4Do defines [Service4.Do] for call graphs and checks.
-const Service4Do mpreg.Def[func(ctx context.Context, seed uint64, a Service4BoxSecretMirror, b *Service4Struct21Mirror, c any) (Service4DoOutput, error)] = "exacttest.Service4.Do"
+const Service4Do mpreg.Def[func(ctx context.Context, seed uint64, a [][]bool, b *Struct23, c any) (struct {
+	Result  []Settings "json:\"result\""
+	Result2 [][][]bool "json:\"result2\""
+}, error)] = "Service4.Do"
 
-func init() {
-	exact.Declare(Service4Do, Service4Client.Do)
-}
+var (
+	_Service4_form = exact.NewForm(nil, nil)
+
+	_Service4Do = exact.NewMethod(Service4Do, Service4.Do, _Service4_form, "seed,a+,b+,c*;result,result2")
+)
 
 // RegisterService4 registers the methods of impl with the given locs. For options, use [Service4Registrar].
 func RegisterService4(server *mpreg.Server, impl Service4, locs ...string) error {
@@ -37,96 +42,19 @@ func (r Service4Registrar) Register(server *mpreg.Server, impl Service4, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service4Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service4Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service4Client implements [Service4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service4Client []mpreg.CallOption
 
 var _ Service4 = Service4Client{}
 
 // Do calls [Service4Do].
-func (c_ Service4Client) Do(ctx context.Context, seed uint64, a Box[Secret], b *Struct21, c any) (result *map[Secret]any, result2 []Box[Secret], err error) {
-	err = exact.Call(ctx, Service4Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service4Client) Do(ctx context.Context, seed uint64, a [][]bool, b *Struct23, c any) (result []Settings, result2 [][][]bool, err error) {
+	err = _Service4Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service4DoOutput is the result of [Service4Do].
-type Service4DoOutput struct {
-	Result *struct {
-		Value map[string]any "json:\"value\""
-	} `json:"result"`
-	Result2 []Service4BoxSecretMirror `json:"result2"`
-	Arg2    Service4BoxSecretMirror   `json:"arg2,omitzero"`
-	Arg3    *Service4Struct21Mirror   `json:"arg3,omitzero"`
-	Arg4    any                       `json:"arg4,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Service4BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service4BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service4BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service4BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service4Struct21Mirror is the form in which exacttest.Struct21 is sent.
-type Service4Struct21Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct21"`
-	F0 int                      `json:"F0"`
-	F1 []Service4Struct22Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service4Struct21Mirror) CopyFrom(v *Struct21) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service4Struct21Mirror) CopyTo(v *Struct21) error { return exact.FromMirror(v, m) }
-
-// Service4Struct22Mirror is the form in which exacttest.Struct22 is sent.
-type Service4Struct22Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct22"`
-	F0 string   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service4Struct22Mirror) CopyFrom(v *Struct22) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service4Struct22Mirror) CopyTo(v *Struct22) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct21) {
-	_ = (*struct {
-		F0 Level
-		F1 []Struct22
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct22) {
-	_ = (*struct{ F0 Number })(runGoGenerate) // run "go generate"
 }

@@ -12,11 +12,16 @@ import (
 )
 
 // Service6Do defines [Service6.Do] for call graphs and checks.
-const Service6Do mpreg.Def[func(ctx context.Context, seed uint64, a ID, b *Service6Struct31Mirror, c any) (Service6DoOutput, error)] = "exacttest.Service6.Do"
+const Service6Do mpreg.Def[func(ctx context.Context, seed uint64, a Addr, b *Struct75, c any) (struct {
+	Result  []byte "json:\"result\""
+	Result2 []Addr "json:\"result2\""
+}, error)] = "Service6.Do"
 
-func init() {
-	exact.Declare(Service6Do, Service6Client.Do)
-}
+var (
+	_Service6_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Struct75"}, nil)
+
+	_Service6Do = exact.NewMethod(Service6Do, Service6.Do, _Service6_form, "seed,a,b*,c*;result,result2")
+)
 
 // RegisterService6 registers the methods of impl with the given locs. For options, use [Service6Registrar].
 func RegisterService6(server *mpreg.Server, impl Service6, locs ...string) error {
@@ -37,97 +42,19 @@ func (r Service6Registrar) Register(server *mpreg.Server, impl Service6, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service6Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service6Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service6Client implements [Service6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service6Client []mpreg.CallOption
 
 var _ Service6 = Service6Client{}
 
 // Do calls [Service6Do].
-func (c_ Service6Client) Do(ctx context.Context, seed uint64, a ID, b *Struct31, c any) (result Struct33, result2 []ID, err error) {
-	err = exact.Call(ctx, Service6Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service6Client) Do(ctx context.Context, seed uint64, a Addr, b *Struct75, c any) (result []byte, result2 []Addr, err error) {
+	err = _Service6Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service6DoOutput is the result of [Service6Do].
-type Service6DoOutput struct {
-	Result  Service6Struct33Mirror  `json:"result"`
-	Result2 []ID                    `json:"result2"`
-	Arg3    *Service6Struct31Mirror `json:"arg3,omitzero"`
-	Arg4    any                     `json:"arg4,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Service6Struct31Mirror is the form in which exacttest.Struct31 is sent.
-type Service6Struct31Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct31"`
-	F0 map[int]map[string]any  `json:"F0,omitzero"`
-	F1 *Service6Struct32Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service6Struct31Mirror) CopyFrom(v *Struct31) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service6Struct31Mirror) CopyTo(v *Struct31) error { return exact.FromMirror(v, m) }
-
-// Service6Struct32Mirror is the form in which exacttest.Struct32 is sent.
-type Service6Struct32Mirror struct{}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service6Struct32Mirror) CopyFrom(v *Struct32) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service6Struct32Mirror) CopyTo(v *Struct32) error { return exact.FromMirror(v, m) }
-
-// Service6Struct33Mirror is the form in which exacttest.Struct33 is sent.
-type Service6Struct33Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct33"`
-	F0 *struct {
-		Value map[int]int8 "json:\"value\""
-	} `json:"F0"`
-	F2 BigInt `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service6Struct33Mirror) CopyFrom(v *Struct33) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service6Struct33Mirror) CopyTo(v *Struct33) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named34) {
-	_ = (*map[int]int8)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named35) {
-	_ = (**Named34)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct31) {
-	_ = (*struct {
-		F0 map[int]map[string]any
-		F1 *Struct32
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct32) {
-	_ = (*struct{ lock0 Mutex })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct33) {
-	_ = (*struct {
-		F0    Named35
-		lock1 Mutex
-		F2    BigInt
-	})(runGoGenerate) // run "go generate"
 }

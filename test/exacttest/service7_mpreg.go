@@ -12,11 +12,16 @@ import (
 )
 
 // Service7Do defines [Service7.Do] for call graphs and checks.
-const Service7Do mpreg.Def[func(ctx context.Context, seed uint64, a Service7Struct36Mirror, b *Service7Struct37Mirror, c any) (Service7DoOutput, error)] = "exacttest.Service7.Do"
+const Service7Do mpreg.Def[func(ctx context.Context, seed uint64, a Struct77, b *Struct78, c any) (struct {
+	Result  Named79    "json:\"result\""
+	Result2 []Struct77 "json:\"result2\""
+}, error)] = "Service7.Do"
 
-func init() {
-	exact.Declare(Service7Do, Service7Client.Do)
-}
+var (
+	_Service7_form = exact.NewForm([]string{"exacttest.Struct77", "exacttest.Struct78.F1"}, nil)
+
+	_Service7Do = exact.NewMethod(Service7Do, Service7.Do, _Service7_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService7 registers the methods of impl with the given locs. For options, use [Service7Registrar].
 func RegisterService7(server *mpreg.Server, impl Service7, locs ...string) error {
@@ -37,127 +42,19 @@ func (r Service7Registrar) Register(server *mpreg.Server, impl Service7, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service7Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service7Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service7Client implements [Service7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service7Client []mpreg.CallOption
 
 var _ Service7 = Service7Client{}
 
 // Do calls [Service7Do].
-func (c_ Service7Client) Do(ctx context.Context, seed uint64, a Struct36, b *Struct37, c any) (result []map[string][2]string, result2 []Struct36, err error) {
-	err = exact.Call(ctx, Service7Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service7Client) Do(ctx context.Context, seed uint64, a Struct77, b *Struct78, c any) (result Named79, result2 []Struct77, err error) {
+	err = _Service7Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service7DoOutput is the result of [Service7Do].
-type Service7DoOutput struct {
-	Result  []map[string][2]string   `json:"result"`
-	Result2 []Service7Struct36Mirror `json:"result2"`
-	Arg2    Service7Struct36Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service7Struct37Mirror  `json:"arg3,omitzero"`
-	Arg4    any                      `json:"arg4,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Service7Embedded38Mirror is the form in which exacttest.embedded38 is sent.
-type Service7Embedded38Mirror struct {
-	_          struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded38"`
-	Embedded39 Service7Embedded39Mirror `json:"Embedded39"`
-	F1         Service7Struct40Mirror   `json:"F1,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service7Embedded38Mirror) CopyFrom(v *embedded38) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service7Embedded38Mirror) CopyTo(v *embedded38) error { return exact.FromMirror(v, m) }
-
-// Service7Embedded39Mirror is the form in which exacttest.embedded39 is sent.
-type Service7Embedded39Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded39"`
-	F1 string   `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service7Embedded39Mirror) CopyFrom(v *embedded39) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service7Embedded39Mirror) CopyTo(v *embedded39) error { return exact.FromMirror(v, m) }
-
-// Service7Struct36Mirror is the form in which exacttest.Struct36 is sent.
-type Service7Struct36Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct36"`
-	F0 *Service7Struct36Mirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service7Struct36Mirror) CopyFrom(v *Struct36) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service7Struct36Mirror) CopyTo(v *Struct36) error { return exact.FromMirror(v, m) }
-
-// Service7Struct37Mirror is the form in which exacttest.Struct37 is sent.
-type Service7Struct37Mirror struct {
-	_          struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct37"`
-	Embedded38 Service7Embedded38Mirror `json:"Embedded38"`
-	F1         string                   `json:"F1"`
-	F2         map[string][2]string     `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service7Struct37Mirror) CopyFrom(v *Struct37) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service7Struct37Mirror) CopyTo(v *Struct37) error { return exact.FromMirror(v, m) }
-
-// Service7Struct40Mirror is the form in which exacttest.Struct40 is sent.
-type Service7Struct40Mirror struct {
-	_  struct{}       `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct40"`
-	F0 map[string]any `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service7Struct40Mirror) CopyFrom(v *Struct40) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service7Struct40Mirror) CopyTo(v *Struct40) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct36) {
-	_ = (*struct{ F0 *Struct36 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct37) {
-	_ = (*struct {
-		embedded38 "json:\"-\" xml:\"-\""
-		F1         Number
-		F2         map[string][2]Number
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct40) {
-	_ = (*struct{ F0 map[string]any })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded38) {
-	_ = (*struct {
-		embedded39 "json:\"-\" xml:\"-\""
-		F1         Struct40
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded39) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    Number
-	})(runGoGenerate) // run "go generate"
 }

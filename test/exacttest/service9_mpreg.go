@@ -12,11 +12,16 @@ import (
 )
 
 // Service9Do defines [Service9.Do] for call graphs and checks.
-const Service9Do mpreg.Def[func(ctx context.Context, seed uint64, a []Service9Struct47Mirror, b *Service9Struct48Mirror, c any) (Service9DoOutput, error)] = "exacttest.Service9.Do"
+const Service9Do mpreg.Def[func(ctx context.Context, seed uint64, a Tree, b *Struct107, c any) (struct {
+	Result  Duration "json:\"result\""
+	Result2 []Tree   "json:\"result2\""
+}, error)] = "Service9.Do"
 
-func init() {
-	exact.Declare(Service9Do, Service9Client.Do)
-}
+var (
+	_Service9_form = exact.NewForm(nil, nil)
+
+	_Service9Do = exact.NewMethod(Service9Do, Service9.Do, _Service9_form, "seed,a*,b*,c*;result,result2")
+)
 
 // RegisterService9 registers the methods of impl with the given locs. For options, use [Service9Registrar].
 func RegisterService9(server *mpreg.Server, impl Service9, locs ...string) error {
@@ -37,94 +42,19 @@ func (r Service9Registrar) Register(server *mpreg.Server, impl Service9, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Service9Do, server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
+		_Service9Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),
 	)
 }
 
 // Service9Client implements [Service9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Service9Client []mpreg.CallOption
 
 var _ Service9 = Service9Client{}
 
 // Do calls [Service9Do].
-func (c_ Service9Client) Do(ctx context.Context, seed uint64, a []Struct47, b *Struct48, c any) (result any, result2 [][]Struct47, err error) {
-	err = exact.Call(ctx, Service9Do, c_, []any{&seed, &a, &b, &c}, &result, &result2)
+func (c_ Service9Client) Do(ctx context.Context, seed uint64, a Tree, b *Struct107, c any) (result Duration, result2 []Tree, err error) {
+	err = _Service9Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
-}
-
-// Service9DoOutput is the result of [Service9Do].
-type Service9DoOutput struct {
-	Result  any                        `json:"result"`
-	Result2 [][]Service9Struct47Mirror `json:"result2"`
-	Arg2    []Service9Struct47Mirror   `json:"arg2,omitzero"`
-	Arg3    *Service9Struct48Mirror    `json:"arg3,omitzero"`
-	Arg4    any                        `json:"arg4,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Service9BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Service9BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service9BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service9BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Service9Struct47Mirror is the form in which exacttest.Struct47 is sent.
-type Service9Struct47Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct47"`
-	F0 Duration `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service9Struct47Mirror) CopyFrom(v *Struct47) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service9Struct47Mirror) CopyTo(v *Struct47) error { return exact.FromMirror(v, m) }
-
-// Service9Struct48Mirror is the form in which exacttest.Struct48 is sent.
-type Service9Struct48Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct48"`
-	F0 *struct {
-		Value *struct {
-			Value map[string]Service9BoxSecretMirror "json:\"value\""
-		} "json:\"value\""
-	} `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Service9Struct48Mirror) CopyFrom(v *Struct48) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Service9Struct48Mirror) CopyTo(v *Struct48) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named49) {
-	_ = (*map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct47) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct48) {
-	_ = (*struct{ F0 **Named49 })(runGoGenerate) // run "go generate"
 }

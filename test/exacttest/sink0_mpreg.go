@@ -13,27 +13,32 @@ import (
 )
 
 // Sink0Drain defines [Sink0.Drain] for call graphs and checks.
-const Sink0Drain mpreg.Def[func(ctx context.Context, values func(yield func(int, error) bool)) (Sink0DrainOutput, error)] = "exacttest.Sink0.Drain"
+const Sink0Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Level, error]) ([]Level, error)] = "Sink0.Drain"
 
 // Sink0Edit defines [Sink0.Edit] for call graphs and checks.
-const Sink0Edit mpreg.Def[func(ctx context.Context, seed uint64, value int) (Sink0EditOutput, error)] = "exacttest.Sink0.Edit"
+const Sink0Edit mpreg.Def[func(ctx context.Context, seed uint64, value Level) (Level, error)] = "Sink0.Edit"
 
 // Sink0Merge defines [Sink0.Merge] for call graphs and checks.
-const Sink0Merge mpreg.Def[func(ctx context.Context, values []int) (Sink0MergeOutput, error)] = "exacttest.Sink0.Merge"
+const Sink0Merge mpreg.Def[func(ctx context.Context, values []Level) ([]Level, error)] = "Sink0.Merge"
 
 // Sink0Pack defines [Sink0.Pack] for call graphs and checks.
-const Sink0Pack mpreg.Def[func(ctx context.Context, first int, rest []int) (Sink0PackOutput, error)] = "exacttest.Sink0.Pack"
+const Sink0Pack mpreg.Def[func(ctx context.Context, first Level, rest ...Level) (Pack[Level], error)] = "Sink0.Pack"
 
 // Sink0Unpack defines [Sink0.Unpack] for call graphs and checks.
-const Sink0Unpack mpreg.Def[func(ctx context.Context, pack Sink0PackLevelMirror) (Sink0UnpackOutput, error)] = "exacttest.Sink0.Unpack"
+const Sink0Unpack mpreg.Def[func(ctx context.Context, pack Pack[Level]) (Level, error)] = "Sink0.Unpack"
+
+var (
+	_Sink0_form = exact.NewForm([]string{"exacttest.Level"}, nil)
+
+	_Sink0Drain  = exact.NewMethod(Sink0Drain, Sink0.Drain, _Sink0_form, "values;result")
+	_Sink0Edit   = exact.NewMethod(Sink0Edit, Sink0.Edit, _Sink0_form, "seed,value;result")
+	_Sink0Merge  = exact.NewMethod(Sink0Merge, Sink0.Merge, _Sink0_form, "values+;result")
+	_Sink0Pack   = exact.NewMethod(Sink0Pack, Sink0.Pack, _Sink0_form, "first,rest+;result")
+	_Sink0Unpack = exact.NewMethod(Sink0Unpack, Sink0.Unpack, _Sink0_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink0Drain, Sink0Client.Drain)
 	exact.DeclareItem[Level]()
-	exact.Declare(Sink0Edit, Sink0Client.Edit)
-	exact.Declare(Sink0Merge, Sink0Client.Merge)
-	exact.Declare(Sink0Pack, Sink0Client.Pack)
-	exact.Declare(Sink0Unpack, Sink0Client.Unpack)
 }
 
 // RegisterSink0 registers the methods of impl with the given locs. For options, use [Sink0Registrar].
@@ -59,121 +64,47 @@ func (r Sink0Registrar) Register(server *mpreg.Server, impl Sink0, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink0Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink0Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink0Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink0Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink0Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink0Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink0Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink0Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink0Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink0Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink0Client implements [Sink0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink0Client []mpreg.CallOption
 
 var _ Sink0 = Sink0Client{}
 
 // Drain calls [Sink0Drain].
 func (c Sink0Client) Drain(ctx context.Context, values iter.Seq2[Level, error]) (result []Level, err error) {
-	err = exact.Call(ctx, Sink0Drain, c, []any{&values}, &result)
+	err = _Sink0Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink0Edit].
 func (c Sink0Client) Edit(ctx context.Context, seed uint64, value Level) (result Level, err error) {
-	err = exact.Call(ctx, Sink0Edit, c, []any{&seed, &value}, &result)
+	err = _Sink0Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink0Merge].
 func (c Sink0Client) Merge(ctx context.Context, values []Level) (result []Level, err error) {
-	err = exact.Call(ctx, Sink0Merge, c, []any{&values}, &result)
+	err = _Sink0Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink0Pack].
 func (c Sink0Client) Pack(ctx context.Context, first Level, rest ...Level) (result Pack[Level], err error) {
-	err = exact.Call(ctx, Sink0Pack, c, []any{&first, &rest}, &result)
+	err = _Sink0Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink0Unpack].
 func (c Sink0Client) Unpack(ctx context.Context, pack Pack[Level]) (result Level, err error) {
-	err = exact.Call(ctx, Sink0Unpack, c, []any{&pack}, &result)
+	err = _Sink0Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink0DrainOutput is the result of [Sink0Drain].
-type Sink0DrainOutput struct {
-	Result []int `json:"result"`
-}
-
-// Sink0EditOutput is the result of [Sink0Edit].
-type Sink0EditOutput struct {
-	Result int `json:"result"`
-}
-
-// Sink0MergeOutput is the result of [Sink0Merge].
-type Sink0MergeOutput struct {
-	Result  []int      `json:"result"`
-	Arg1    []int      `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink0PackOutput is the result of [Sink0Pack].
-type Sink0PackOutput struct {
-	Result  Sink0PackLevelMirror `json:"result"`
-	Arg2    []int                `json:"arg2,omitzero"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// Sink0UnpackOutput is the result of [Sink0Unpack].
-type Sink0UnpackOutput struct {
-	Result  int                  `json:"result"`
-	Arg1    Sink0PackLevelMirror `json:"arg1,omitzero"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// Sink0HeadLevelMirror is the form in which exacttest.Head[exacttest.Level] is sent.
-type Sink0HeadLevelMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Level]"`
-	First int      `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink0HeadLevelMirror) CopyFrom(v *Head[Level]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink0HeadLevelMirror) CopyTo(v *Head[Level]) error { return exact.FromMirror(v, m) }
-
-// Sink0PackLevelMirror is the form in which exacttest.Pack[exacttest.Level] is sent.
-type Sink0PackLevelMirror struct {
-	_    struct{}             `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Level]"`
-	Head Sink0HeadLevelMirror `json:"Head"`
-	Rest []int                `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink0PackLevelMirror) CopyFrom(v *Pack[Level]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink0PackLevelMirror) CopyTo(v *Pack[Level]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Level]) {
-	_ = (*struct{ First Level })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Level]) {
-	_ = (*struct {
-		Head[Level] "json:\"-\" xml:\"-\""
-		Rest        []Level
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink10Drain defines [Sink10.Drain] for call graphs and checks.
-const Sink10Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink10Struct82Mirror, error) bool)) (Sink10DrainOutput, error)] = "exacttest.Sink10.Drain"
+const Sink10Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct20, error]) ([]Struct20, error)] = "Sink10.Drain"
 
 // Sink10Edit defines [Sink10.Edit] for call graphs and checks.
-const Sink10Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink10Struct82Mirror) (Sink10EditOutput, error)] = "exacttest.Sink10.Edit"
+const Sink10Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct20) (Struct20, error)] = "Sink10.Edit"
 
 // Sink10Merge defines [Sink10.Merge] for call graphs and checks.
-const Sink10Merge mpreg.Def[func(ctx context.Context, values []Sink10Struct82Mirror) (Sink10MergeOutput, error)] = "exacttest.Sink10.Merge"
+const Sink10Merge mpreg.Def[func(ctx context.Context, values []Struct20) ([]Struct20, error)] = "Sink10.Merge"
 
 // Sink10Pack defines [Sink10.Pack] for call graphs and checks.
-const Sink10Pack mpreg.Def[func(ctx context.Context, first Sink10Struct82Mirror, rest []Sink10Struct82Mirror) (Sink10PackOutput, error)] = "exacttest.Sink10.Pack"
+const Sink10Pack mpreg.Def[func(ctx context.Context, first Struct20, rest ...Struct20) (Pack[Struct20], error)] = "Sink10.Pack"
 
 // Sink10Unpack defines [Sink10.Unpack] for call graphs and checks.
-const Sink10Unpack mpreg.Def[func(ctx context.Context, pack Sink10PackStruct82Mirror) (Sink10UnpackOutput, error)] = "exacttest.Sink10.Unpack"
+const Sink10Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct20]) (Struct20, error)] = "Sink10.Unpack"
+
+var (
+	_Sink10_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Shadowing.Record.ID"}, nil)
+
+	_Sink10Drain  = exact.NewMethod(Sink10Drain, Sink10.Drain, _Sink10_form, "values-;result")
+	_Sink10Edit   = exact.NewMethod(Sink10Edit, Sink10.Edit, _Sink10_form, "seed,value*;result")
+	_Sink10Merge  = exact.NewMethod(Sink10Merge, Sink10.Merge, _Sink10_form, "values*;result")
+	_Sink10Pack   = exact.NewMethod(Sink10Pack, Sink10.Pack, _Sink10_form, "first*,rest*;result")
+	_Sink10Unpack = exact.NewMethod(Sink10Unpack, Sink10.Unpack, _Sink10_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink10Drain, Sink10Client.Drain)
-	exact.DeclareItem[Struct82]()
-	exact.Declare(Sink10Edit, Sink10Client.Edit)
-	exact.Declare(Sink10Merge, Sink10Client.Merge)
-	exact.Declare(Sink10Pack, Sink10Client.Pack)
-	exact.Declare(Sink10Unpack, Sink10Client.Unpack)
+	exact.DeclareItem[Struct20]()
 }
 
 // RegisterSink10 registers the methods of impl with the given locs. For options, use [Sink10Registrar].
@@ -59,185 +64,47 @@ func (r Sink10Registrar) Register(server *mpreg.Server, impl Sink10, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink10Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink10Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink10Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink10Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink10Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink10Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink10Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink10Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink10Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink10Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink10Client implements [Sink10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink10Client []mpreg.CallOption
 
 var _ Sink10 = Sink10Client{}
 
 // Drain calls [Sink10Drain].
-func (c Sink10Client) Drain(ctx context.Context, values iter.Seq2[Struct82, error]) (result []Struct82, err error) {
-	err = exact.Call(ctx, Sink10Drain, c, []any{&values}, &result)
+func (c Sink10Client) Drain(ctx context.Context, values iter.Seq2[Struct20, error]) (result []Struct20, err error) {
+	err = _Sink10Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink10Edit].
-func (c Sink10Client) Edit(ctx context.Context, seed uint64, value Struct82) (result Struct82, err error) {
-	err = exact.Call(ctx, Sink10Edit, c, []any{&seed, &value}, &result)
+func (c Sink10Client) Edit(ctx context.Context, seed uint64, value Struct20) (result Struct20, err error) {
+	err = _Sink10Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink10Merge].
-func (c Sink10Client) Merge(ctx context.Context, values []Struct82) (result []Struct82, err error) {
-	err = exact.Call(ctx, Sink10Merge, c, []any{&values}, &result)
+func (c Sink10Client) Merge(ctx context.Context, values []Struct20) (result []Struct20, err error) {
+	err = _Sink10Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink10Pack].
-func (c Sink10Client) Pack(ctx context.Context, first Struct82, rest ...Struct82) (result Pack[Struct82], err error) {
-	err = exact.Call(ctx, Sink10Pack, c, []any{&first, &rest}, &result)
+func (c Sink10Client) Pack(ctx context.Context, first Struct20, rest ...Struct20) (result Pack[Struct20], err error) {
+	err = _Sink10Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink10Unpack].
-func (c Sink10Client) Unpack(ctx context.Context, pack Pack[Struct82]) (result Struct82, err error) {
-	err = exact.Call(ctx, Sink10Unpack, c, []any{&pack}, &result)
+func (c Sink10Client) Unpack(ctx context.Context, pack Pack[Struct20]) (result Struct20, err error) {
+	err = _Sink10Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink10DrainOutput is the result of [Sink10Drain].
-type Sink10DrainOutput struct {
-	Result []Sink10Struct82Mirror `json:"result"`
-}
-
-// Sink10EditOutput is the result of [Sink10Edit].
-type Sink10EditOutput struct {
-	Result  Sink10Struct82Mirror `json:"result"`
-	Arg2    Sink10Struct82Mirror `json:"arg2,omitzero"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// Sink10MergeOutput is the result of [Sink10Merge].
-type Sink10MergeOutput struct {
-	Result  []Sink10Struct82Mirror `json:"result"`
-	Arg1    []Sink10Struct82Mirror `json:"arg1,omitzero"`
-	Changed [][]string             `json:"changed,omitzero"`
-}
-
-// Sink10PackOutput is the result of [Sink10Pack].
-type Sink10PackOutput struct {
-	Result  Sink10PackStruct82Mirror `json:"result"`
-	Arg1    Sink10Struct82Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink10Struct82Mirror   `json:"arg2,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Sink10UnpackOutput is the result of [Sink10Unpack].
-type Sink10UnpackOutput struct {
-	Result  Sink10Struct82Mirror     `json:"result"`
-	Arg1    Sink10PackStruct82Mirror `json:"arg1,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Sink10HeadStruct82Mirror is the form in which exacttest.Head[exacttest.Struct82] is sent.
-type Sink10HeadStruct82Mirror struct {
-	_     struct{}             `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct82]"`
-	First Sink10Struct82Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink10HeadStruct82Mirror) CopyFrom(v *Head[Struct82]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink10HeadStruct82Mirror) CopyTo(v *Head[Struct82]) error { return exact.FromMirror(v, m) }
-
-// Sink10PackStruct82Mirror is the form in which exacttest.Pack[exacttest.Struct82] is sent.
-type Sink10PackStruct82Mirror struct {
-	_    struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct82]"`
-	Head Sink10HeadStruct82Mirror `json:"Head"`
-	Rest []Sink10Struct82Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink10PackStruct82Mirror) CopyFrom(v *Pack[Struct82]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink10PackStruct82Mirror) CopyTo(v *Pack[Struct82]) error { return exact.FromMirror(v, m) }
-
-// Sink10Struct82Mirror is the form in which exacttest.Struct82 is sent.
-type Sink10Struct82Mirror struct {
-	_  struct{}                               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct82"`
-	F0 map[string]any                         `json:"F0"`
-	F1 Time                                   `json:"F1"`
-	F2 map[ID]map[string]Sink10Struct83Mirror `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink10Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink10Struct82Mirror) CopyTo(v *Struct82) error { return exact.FromMirror(v, m) }
-
-// Sink10Struct83Mirror is the form in which exacttest.Struct83 is sent.
-type Sink10Struct83Mirror struct {
-	_  struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct83"`
-	F0 float64                     `json:"f1"`
-	F1 map[string]Sink10TreeMirror `json:"F1"`
-	F2 *Sink10Struct83Mirror       `json:"F2"`
-	F3 *Sink10Struct83Mirror       `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink10Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink10Struct83Mirror) CopyTo(v *Struct83) error { return exact.FromMirror(v, m) }
-
-// Sink10TreeMirror is the form in which exacttest.Tree is sent.
-type Sink10TreeMirror map[string]Sink10TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct82]) {
-	_ = (*struct{ First Struct82 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named84) {
-	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct82]) {
-	_ = (*struct {
-		Head[Struct82] "json:\"-\" xml:\"-\""
-		Rest           []Struct82
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct82) {
-	_ = (*struct {
-		F0 map[string]any
-		F1 Time
-		F2 Named84
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct83) {
-	_ = (*struct {
-		F0 float64
-		F1 Tree
-		F2 *Struct83
-		F3 *Struct83
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink11Drain defines [Sink11.Drain] for call graphs and checks.
-const Sink11Drain mpreg.Def[func(ctx context.Context, values func(yield func(float64, error) bool)) (Sink11DrainOutput, error)] = "exacttest.Sink11.Drain"
+const Sink11Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct75, error]) ([]Struct75, error)] = "Sink11.Drain"
 
 // Sink11Edit defines [Sink11.Edit] for call graphs and checks.
-const Sink11Edit mpreg.Def[func(ctx context.Context, seed uint64, value float64) (Sink11EditOutput, error)] = "exacttest.Sink11.Edit"
+const Sink11Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct75) (Struct75, error)] = "Sink11.Edit"
 
 // Sink11Merge defines [Sink11.Merge] for call graphs and checks.
-const Sink11Merge mpreg.Def[func(ctx context.Context, values []float64) (Sink11MergeOutput, error)] = "exacttest.Sink11.Merge"
+const Sink11Merge mpreg.Def[func(ctx context.Context, values []Struct75) ([]Struct75, error)] = "Sink11.Merge"
 
 // Sink11Pack defines [Sink11.Pack] for call graphs and checks.
-const Sink11Pack mpreg.Def[func(ctx context.Context, first float64, rest []float64) (Sink11PackOutput, error)] = "exacttest.Sink11.Pack"
+const Sink11Pack mpreg.Def[func(ctx context.Context, first Struct75, rest ...Struct75) (Pack[Struct75], error)] = "Sink11.Pack"
 
 // Sink11Unpack defines [Sink11.Unpack] for call graphs and checks.
-const Sink11Unpack mpreg.Def[func(ctx context.Context, pack Sink11PackFloat64Mirror) (Sink11UnpackOutput, error)] = "exacttest.Sink11.Unpack"
+const Sink11Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct75]) (Struct75, error)] = "Sink11.Unpack"
+
+var (
+	_Sink11_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Struct75"}, nil)
+
+	_Sink11Drain  = exact.NewMethod(Sink11Drain, Sink11.Drain, _Sink11_form, "values-;result")
+	_Sink11Edit   = exact.NewMethod(Sink11Edit, Sink11.Edit, _Sink11_form, "seed,value*;result")
+	_Sink11Merge  = exact.NewMethod(Sink11Merge, Sink11.Merge, _Sink11_form, "values*;result")
+	_Sink11Pack   = exact.NewMethod(Sink11Pack, Sink11.Pack, _Sink11_form, "first*,rest*;result")
+	_Sink11Unpack = exact.NewMethod(Sink11Unpack, Sink11.Unpack, _Sink11_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink11Drain, Sink11Client.Drain)
-	exact.DeclareItem[float64]()
-	exact.Declare(Sink11Edit, Sink11Client.Edit)
-	exact.Declare(Sink11Merge, Sink11Client.Merge)
-	exact.Declare(Sink11Pack, Sink11Client.Pack)
-	exact.Declare(Sink11Unpack, Sink11Client.Unpack)
+	exact.DeclareItem[Struct75]()
 }
 
 // RegisterSink11 registers the methods of impl with the given locs. For options, use [Sink11Registrar].
@@ -59,116 +64,47 @@ func (r Sink11Registrar) Register(server *mpreg.Server, impl Sink11, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink11Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink11Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink11Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink11Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink11Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink11Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink11Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink11Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink11Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink11Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink11Client implements [Sink11] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink11Client []mpreg.CallOption
 
 var _ Sink11 = Sink11Client{}
 
 // Drain calls [Sink11Drain].
-func (c Sink11Client) Drain(ctx context.Context, values iter.Seq2[float64, error]) (result []float64, err error) {
-	err = exact.Call(ctx, Sink11Drain, c, []any{&values}, &result)
+func (c Sink11Client) Drain(ctx context.Context, values iter.Seq2[Struct75, error]) (result []Struct75, err error) {
+	err = _Sink11Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink11Edit].
-func (c Sink11Client) Edit(ctx context.Context, seed uint64, value float64) (result float64, err error) {
-	err = exact.Call(ctx, Sink11Edit, c, []any{&seed, &value}, &result)
+func (c Sink11Client) Edit(ctx context.Context, seed uint64, value Struct75) (result Struct75, err error) {
+	err = _Sink11Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink11Merge].
-func (c Sink11Client) Merge(ctx context.Context, values []float64) (result []float64, err error) {
-	err = exact.Call(ctx, Sink11Merge, c, []any{&values}, &result)
+func (c Sink11Client) Merge(ctx context.Context, values []Struct75) (result []Struct75, err error) {
+	err = _Sink11Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink11Pack].
-func (c Sink11Client) Pack(ctx context.Context, first float64, rest ...float64) (result Pack[float64], err error) {
-	err = exact.Call(ctx, Sink11Pack, c, []any{&first, &rest}, &result)
+func (c Sink11Client) Pack(ctx context.Context, first Struct75, rest ...Struct75) (result Pack[Struct75], err error) {
+	err = _Sink11Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink11Unpack].
-func (c Sink11Client) Unpack(ctx context.Context, pack Pack[float64]) (result float64, err error) {
-	err = exact.Call(ctx, Sink11Unpack, c, []any{&pack}, &result)
+func (c Sink11Client) Unpack(ctx context.Context, pack Pack[Struct75]) (result Struct75, err error) {
+	err = _Sink11Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink11DrainOutput is the result of [Sink11Drain].
-type Sink11DrainOutput struct {
-	Result []float64 `json:"result"`
-}
-
-// Sink11EditOutput is the result of [Sink11Edit].
-type Sink11EditOutput struct {
-	Result float64 `json:"result"`
-}
-
-// Sink11MergeOutput is the result of [Sink11Merge].
-type Sink11MergeOutput struct {
-	Result  []float64  `json:"result"`
-	Arg1    []float64  `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink11PackOutput is the result of [Sink11Pack].
-type Sink11PackOutput struct {
-	Result  Sink11PackFloat64Mirror `json:"result"`
-	Arg2    []float64               `json:"arg2,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink11UnpackOutput is the result of [Sink11Unpack].
-type Sink11UnpackOutput struct {
-	Result  float64                 `json:"result"`
-	Arg1    Sink11PackFloat64Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink11HeadFloat64Mirror is the form in which exacttest.Head[float64] is sent.
-type Sink11HeadFloat64Mirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[float64]"`
-	First float64  `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink11HeadFloat64Mirror) CopyFrom(v *Head[float64]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink11HeadFloat64Mirror) CopyTo(v *Head[float64]) error { return exact.FromMirror(v, m) }
-
-// Sink11PackFloat64Mirror is the form in which exacttest.Pack[float64] is sent.
-type Sink11PackFloat64Mirror struct {
-	_    struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[float64]"`
-	Head Sink11HeadFloat64Mirror `json:"Head"`
-	Rest []float64               `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink11PackFloat64Mirror) CopyFrom(v *Pack[float64]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink11PackFloat64Mirror) CopyTo(v *Pack[float64]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[float64]) {
-	_ = (*struct{ First float64 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[float64]) {
-	_ = (*struct {
-		Head[float64] "json:\"-\" xml:\"-\""
-		Rest          []float64
-	})(runGoGenerate) // run "go generate"
 }

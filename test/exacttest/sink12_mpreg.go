@@ -13,27 +13,32 @@ import (
 )
 
 // Sink12Drain defines [Sink12.Drain] for call graphs and checks.
-const Sink12Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink12Struct117Mirror, error) bool)) (Sink12DrainOutput, error)] = "exacttest.Sink12.Drain"
+const Sink12Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct107, error]) ([]Struct107, error)] = "Sink12.Drain"
 
 // Sink12Edit defines [Sink12.Edit] for call graphs and checks.
-const Sink12Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink12Struct117Mirror) (Sink12EditOutput, error)] = "exacttest.Sink12.Edit"
+const Sink12Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct107) (Struct107, error)] = "Sink12.Edit"
 
 // Sink12Merge defines [Sink12.Merge] for call graphs and checks.
-const Sink12Merge mpreg.Def[func(ctx context.Context, values []Sink12Struct117Mirror) (Sink12MergeOutput, error)] = "exacttest.Sink12.Merge"
+const Sink12Merge mpreg.Def[func(ctx context.Context, values []Struct107) ([]Struct107, error)] = "Sink12.Merge"
 
 // Sink12Pack defines [Sink12.Pack] for call graphs and checks.
-const Sink12Pack mpreg.Def[func(ctx context.Context, first Sink12Struct117Mirror, rest []Sink12Struct117Mirror) (Sink12PackOutput, error)] = "exacttest.Sink12.Pack"
+const Sink12Pack mpreg.Def[func(ctx context.Context, first Struct107, rest ...Struct107) (Pack[Struct107], error)] = "Sink12.Pack"
 
 // Sink12Unpack defines [Sink12.Unpack] for call graphs and checks.
-const Sink12Unpack mpreg.Def[func(ctx context.Context, pack Sink12PackStruct117Mirror) (Sink12UnpackOutput, error)] = "exacttest.Sink12.Unpack"
+const Sink12Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct107]) (Struct107, error)] = "Sink12.Unpack"
+
+var (
+	_Sink12_form = exact.NewForm(nil, nil)
+
+	_Sink12Drain  = exact.NewMethod(Sink12Drain, Sink12.Drain, _Sink12_form, "values-;result")
+	_Sink12Edit   = exact.NewMethod(Sink12Edit, Sink12.Edit, _Sink12_form, "seed,value*;result")
+	_Sink12Merge  = exact.NewMethod(Sink12Merge, Sink12.Merge, _Sink12_form, "values*;result")
+	_Sink12Pack   = exact.NewMethod(Sink12Pack, Sink12.Pack, _Sink12_form, "first*,rest*;result")
+	_Sink12Unpack = exact.NewMethod(Sink12Unpack, Sink12.Unpack, _Sink12_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink12Drain, Sink12Client.Drain)
-	exact.DeclareItem[Struct117]()
-	exact.Declare(Sink12Edit, Sink12Client.Edit)
-	exact.Declare(Sink12Merge, Sink12Client.Merge)
-	exact.Declare(Sink12Pack, Sink12Client.Pack)
-	exact.Declare(Sink12Unpack, Sink12Client.Unpack)
+	exact.DeclareItem[Struct107]()
 }
 
 // RegisterSink12 registers the methods of impl with the given locs. For options, use [Sink12Registrar].
@@ -59,169 +64,47 @@ func (r Sink12Registrar) Register(server *mpreg.Server, impl Sink12, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink12Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink12Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink12Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink12Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink12Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink12Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink12Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink12Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink12Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink12Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink12Client implements [Sink12] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink12Client []mpreg.CallOption
 
 var _ Sink12 = Sink12Client{}
 
 // Drain calls [Sink12Drain].
-func (c Sink12Client) Drain(ctx context.Context, values iter.Seq2[Struct117, error]) (result []Struct117, err error) {
-	err = exact.Call(ctx, Sink12Drain, c, []any{&values}, &result)
+func (c Sink12Client) Drain(ctx context.Context, values iter.Seq2[Struct107, error]) (result []Struct107, err error) {
+	err = _Sink12Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink12Edit].
-func (c Sink12Client) Edit(ctx context.Context, seed uint64, value Struct117) (result Struct117, err error) {
-	err = exact.Call(ctx, Sink12Edit, c, []any{&seed, &value}, &result)
+func (c Sink12Client) Edit(ctx context.Context, seed uint64, value Struct107) (result Struct107, err error) {
+	err = _Sink12Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink12Merge].
-func (c Sink12Client) Merge(ctx context.Context, values []Struct117) (result []Struct117, err error) {
-	err = exact.Call(ctx, Sink12Merge, c, []any{&values}, &result)
+func (c Sink12Client) Merge(ctx context.Context, values []Struct107) (result []Struct107, err error) {
+	err = _Sink12Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink12Pack].
-func (c Sink12Client) Pack(ctx context.Context, first Struct117, rest ...Struct117) (result Pack[Struct117], err error) {
-	err = exact.Call(ctx, Sink12Pack, c, []any{&first, &rest}, &result)
+func (c Sink12Client) Pack(ctx context.Context, first Struct107, rest ...Struct107) (result Pack[Struct107], err error) {
+	err = _Sink12Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink12Unpack].
-func (c Sink12Client) Unpack(ctx context.Context, pack Pack[Struct117]) (result Struct117, err error) {
-	err = exact.Call(ctx, Sink12Unpack, c, []any{&pack}, &result)
+func (c Sink12Client) Unpack(ctx context.Context, pack Pack[Struct107]) (result Struct107, err error) {
+	err = _Sink12Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink12DrainOutput is the result of [Sink12Drain].
-type Sink12DrainOutput struct {
-	Result []Sink12Struct117Mirror `json:"result"`
-}
-
-// Sink12EditOutput is the result of [Sink12Edit].
-type Sink12EditOutput struct {
-	Result  Sink12Struct117Mirror `json:"result"`
-	Arg2    Sink12Struct117Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink12MergeOutput is the result of [Sink12Merge].
-type Sink12MergeOutput struct {
-	Result  []Sink12Struct117Mirror `json:"result"`
-	Arg1    []Sink12Struct117Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink12PackOutput is the result of [Sink12Pack].
-type Sink12PackOutput struct {
-	Result  Sink12PackStruct117Mirror `json:"result"`
-	Arg1    Sink12Struct117Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink12Struct117Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink12UnpackOutput is the result of [Sink12Unpack].
-type Sink12UnpackOutput struct {
-	Result  Sink12Struct117Mirror     `json:"result"`
-	Arg1    Sink12PackStruct117Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink12HeadStruct117Mirror is the form in which exacttest.Head[exacttest.Struct117] is sent.
-type Sink12HeadStruct117Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct117]"`
-	First Sink12Struct117Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink12HeadStruct117Mirror) CopyFrom(v *Head[Struct117]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink12HeadStruct117Mirror) CopyTo(v *Head[Struct117]) error { return exact.FromMirror(v, m) }
-
-// Sink12PackStruct117Mirror is the form in which exacttest.Pack[exacttest.Struct117] is sent.
-type Sink12PackStruct117Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct117]"`
-	Head Sink12HeadStruct117Mirror `json:"Head"`
-	Rest []Sink12Struct117Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink12PackStruct117Mirror) CopyFrom(v *Pack[Struct117]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink12PackStruct117Mirror) CopyTo(v *Pack[Struct117]) error { return exact.FromMirror(v, m) }
-
-// Sink12Struct117Mirror is the form in which exacttest.Struct117 is sent.
-type Sink12Struct117Mirror struct {
-	_  struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct117"`
-	F0 []byte                `json:"F0"`
-	F1 float64               `json:"F1,omitzero"`
-	F2 Sink12Struct118Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink12Struct117Mirror) CopyFrom(v *Struct117) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink12Struct117Mirror) CopyTo(v *Struct117) error { return exact.FromMirror(v, m) }
-
-// Sink12Struct118Mirror is the form in which exacttest.Struct118 is sent.
-type Sink12Struct118Mirror struct {
-	_  struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct118"`
-	F1 []Duration             `json:"f1"`
-	F2 *Sink12Struct118Mirror `json:"F2,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink12Struct118Mirror) CopyFrom(v *Struct118) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink12Struct118Mirror) CopyTo(v *Struct118) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct117]) {
-	_ = (*struct{ First Struct117 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct117]) {
-	_ = (*struct {
-		Head[Struct117] "json:\"-\" xml:\"-\""
-		Rest            []Struct117
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct117) {
-	_ = (*struct {
-		F0 SecretBytes
-		F1 float64
-		F2 Struct118
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct118) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    []Duration
-		F2    *Struct118
-	})(runGoGenerate) // run "go generate"
 }

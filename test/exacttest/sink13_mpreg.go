@@ -13,27 +13,32 @@ import (
 )
 
 // Sink13Drain defines [Sink13.Drain] for call graphs and checks.
-const Sink13Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink13Struct127Mirror, error) bool)) (Sink13DrainOutput, error)] = "exacttest.Sink13.Drain"
+const Sink13Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[IP, error]) ([]IP, error)] = "Sink13.Drain"
 
 // Sink13Edit defines [Sink13.Edit] for call graphs and checks.
-const Sink13Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink13Struct127Mirror) (Sink13EditOutput, error)] = "exacttest.Sink13.Edit"
+const Sink13Edit mpreg.Def[func(ctx context.Context, seed uint64, value IP) (IP, error)] = "Sink13.Edit"
 
 // Sink13Merge defines [Sink13.Merge] for call graphs and checks.
-const Sink13Merge mpreg.Def[func(ctx context.Context, values []Sink13Struct127Mirror) (Sink13MergeOutput, error)] = "exacttest.Sink13.Merge"
+const Sink13Merge mpreg.Def[func(ctx context.Context, values []IP) ([]IP, error)] = "Sink13.Merge"
 
 // Sink13Pack defines [Sink13.Pack] for call graphs and checks.
-const Sink13Pack mpreg.Def[func(ctx context.Context, first Sink13Struct127Mirror, rest []Sink13Struct127Mirror) (Sink13PackOutput, error)] = "exacttest.Sink13.Pack"
+const Sink13Pack mpreg.Def[func(ctx context.Context, first IP, rest ...IP) (Pack[IP], error)] = "Sink13.Pack"
 
 // Sink13Unpack defines [Sink13.Unpack] for call graphs and checks.
-const Sink13Unpack mpreg.Def[func(ctx context.Context, pack Sink13PackStruct127Mirror) (Sink13UnpackOutput, error)] = "exacttest.Sink13.Unpack"
+const Sink13Unpack mpreg.Def[func(ctx context.Context, pack Pack[IP]) (IP, error)] = "Sink13.Unpack"
+
+var (
+	_Sink13_form = exact.NewForm(nil, nil)
+
+	_Sink13Drain  = exact.NewMethod(Sink13Drain, Sink13.Drain, _Sink13_form, "values-;result")
+	_Sink13Edit   = exact.NewMethod(Sink13Edit, Sink13.Edit, _Sink13_form, "seed,value+;result")
+	_Sink13Merge  = exact.NewMethod(Sink13Merge, Sink13.Merge, _Sink13_form, "values+;result")
+	_Sink13Pack   = exact.NewMethod(Sink13Pack, Sink13.Pack, _Sink13_form, "first+,rest+;result")
+	_Sink13Unpack = exact.NewMethod(Sink13Unpack, Sink13.Unpack, _Sink13_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink13Drain, Sink13Client.Drain)
-	exact.DeclareItem[Struct127]()
-	exact.Declare(Sink13Edit, Sink13Client.Edit)
-	exact.Declare(Sink13Merge, Sink13Client.Merge)
-	exact.Declare(Sink13Pack, Sink13Client.Pack)
-	exact.Declare(Sink13Unpack, Sink13Client.Unpack)
+	exact.DeclareItem[IP]()
 }
 
 // RegisterSink13 registers the methods of impl with the given locs. For options, use [Sink13Registrar].
@@ -59,136 +64,47 @@ func (r Sink13Registrar) Register(server *mpreg.Server, impl Sink13, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink13Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink13Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink13Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink13Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink13Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink13Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink13Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink13Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink13Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink13Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink13Client implements [Sink13] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink13Client []mpreg.CallOption
 
 var _ Sink13 = Sink13Client{}
 
 // Drain calls [Sink13Drain].
-func (c Sink13Client) Drain(ctx context.Context, values iter.Seq2[Struct127, error]) (result []Struct127, err error) {
-	err = exact.Call(ctx, Sink13Drain, c, []any{&values}, &result)
+func (c Sink13Client) Drain(ctx context.Context, values iter.Seq2[IP, error]) (result []IP, err error) {
+	err = _Sink13Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink13Edit].
-func (c Sink13Client) Edit(ctx context.Context, seed uint64, value Struct127) (result Struct127, err error) {
-	err = exact.Call(ctx, Sink13Edit, c, []any{&seed, &value}, &result)
+func (c Sink13Client) Edit(ctx context.Context, seed uint64, value IP) (result IP, err error) {
+	err = _Sink13Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink13Merge].
-func (c Sink13Client) Merge(ctx context.Context, values []Struct127) (result []Struct127, err error) {
-	err = exact.Call(ctx, Sink13Merge, c, []any{&values}, &result)
+func (c Sink13Client) Merge(ctx context.Context, values []IP) (result []IP, err error) {
+	err = _Sink13Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink13Pack].
-func (c Sink13Client) Pack(ctx context.Context, first Struct127, rest ...Struct127) (result Pack[Struct127], err error) {
-	err = exact.Call(ctx, Sink13Pack, c, []any{&first, &rest}, &result)
+func (c Sink13Client) Pack(ctx context.Context, first IP, rest ...IP) (result Pack[IP], err error) {
+	err = _Sink13Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink13Unpack].
-func (c Sink13Client) Unpack(ctx context.Context, pack Pack[Struct127]) (result Struct127, err error) {
-	err = exact.Call(ctx, Sink13Unpack, c, []any{&pack}, &result)
+func (c Sink13Client) Unpack(ctx context.Context, pack Pack[IP]) (result IP, err error) {
+	err = _Sink13Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink13DrainOutput is the result of [Sink13Drain].
-type Sink13DrainOutput struct {
-	Result []Sink13Struct127Mirror `json:"result"`
-}
-
-// Sink13EditOutput is the result of [Sink13Edit].
-type Sink13EditOutput struct {
-	Result  Sink13Struct127Mirror `json:"result"`
-	Arg2    Sink13Struct127Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink13MergeOutput is the result of [Sink13Merge].
-type Sink13MergeOutput struct {
-	Result  []Sink13Struct127Mirror `json:"result"`
-	Arg1    []Sink13Struct127Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink13PackOutput is the result of [Sink13Pack].
-type Sink13PackOutput struct {
-	Result  Sink13PackStruct127Mirror `json:"result"`
-	Arg1    Sink13Struct127Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink13Struct127Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink13UnpackOutput is the result of [Sink13Unpack].
-type Sink13UnpackOutput struct {
-	Result  Sink13Struct127Mirror     `json:"result"`
-	Arg1    Sink13PackStruct127Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink13HeadStruct127Mirror is the form in which exacttest.Head[exacttest.Struct127] is sent.
-type Sink13HeadStruct127Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct127]"`
-	First Sink13Struct127Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink13HeadStruct127Mirror) CopyFrom(v *Head[Struct127]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink13HeadStruct127Mirror) CopyTo(v *Head[Struct127]) error { return exact.FromMirror(v, m) }
-
-// Sink13PackStruct127Mirror is the form in which exacttest.Pack[exacttest.Struct127] is sent.
-type Sink13PackStruct127Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct127]"`
-	Head Sink13HeadStruct127Mirror `json:"Head"`
-	Rest []Sink13Struct127Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink13PackStruct127Mirror) CopyFrom(v *Pack[Struct127]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink13PackStruct127Mirror) CopyTo(v *Pack[Struct127]) error { return exact.FromMirror(v, m) }
-
-// Sink13Struct127Mirror is the form in which exacttest.Struct127 is sent.
-type Sink13Struct127Mirror struct {
-	_  struct{}  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct127"`
-	F0 [2][]byte `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink13Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink13Struct127Mirror) CopyTo(v *Struct127) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct127]) {
-	_ = (*struct{ First Struct127 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct127]) {
-	_ = (*struct {
-		Head[Struct127] "json:\"-\" xml:\"-\""
-		Rest            []Struct127
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct127) {
-	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink14Drain defines [Sink14.Drain] for call graphs and checks.
-const Sink14Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink14Struct147Mirror, error) bool)) (Sink14DrainOutput, error)] = "exacttest.Sink14.Drain"
+const Sink14Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct171, error]) ([]Struct171, error)] = "Sink14.Drain"
 
 // Sink14Edit defines [Sink14.Edit] for call graphs and checks.
-const Sink14Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink14Struct147Mirror) (Sink14EditOutput, error)] = "exacttest.Sink14.Edit"
+const Sink14Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct171) (Struct171, error)] = "Sink14.Edit"
 
 // Sink14Merge defines [Sink14.Merge] for call graphs and checks.
-const Sink14Merge mpreg.Def[func(ctx context.Context, values []Sink14Struct147Mirror) (Sink14MergeOutput, error)] = "exacttest.Sink14.Merge"
+const Sink14Merge mpreg.Def[func(ctx context.Context, values []Struct171) ([]Struct171, error)] = "Sink14.Merge"
 
 // Sink14Pack defines [Sink14.Pack] for call graphs and checks.
-const Sink14Pack mpreg.Def[func(ctx context.Context, first Sink14Struct147Mirror, rest []Sink14Struct147Mirror) (Sink14PackOutput, error)] = "exacttest.Sink14.Pack"
+const Sink14Pack mpreg.Def[func(ctx context.Context, first Struct171, rest ...Struct171) (Pack[Struct171], error)] = "Sink14.Pack"
 
 // Sink14Unpack defines [Sink14.Unpack] for call graphs and checks.
-const Sink14Unpack mpreg.Def[func(ctx context.Context, pack Sink14PackStruct147Mirror) (Sink14UnpackOutput, error)] = "exacttest.Sink14.Unpack"
+const Sink14Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct171]) (Struct171, error)] = "Sink14.Unpack"
+
+var (
+	_Sink14_form = exact.NewForm(nil, nil)
+
+	_Sink14Drain  = exact.NewMethod(Sink14Drain, Sink14.Drain, _Sink14_form, "values-;result")
+	_Sink14Edit   = exact.NewMethod(Sink14Edit, Sink14.Edit, _Sink14_form, "seed,value*;result")
+	_Sink14Merge  = exact.NewMethod(Sink14Merge, Sink14.Merge, _Sink14_form, "values*;result")
+	_Sink14Pack   = exact.NewMethod(Sink14Pack, Sink14.Pack, _Sink14_form, "first*,rest*;result")
+	_Sink14Unpack = exact.NewMethod(Sink14Unpack, Sink14.Unpack, _Sink14_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink14Drain, Sink14Client.Drain)
-	exact.DeclareItem[Struct147]()
-	exact.Declare(Sink14Edit, Sink14Client.Edit)
-	exact.Declare(Sink14Merge, Sink14Client.Merge)
-	exact.Declare(Sink14Pack, Sink14Client.Pack)
-	exact.Declare(Sink14Unpack, Sink14Client.Unpack)
+	exact.DeclareItem[Struct171]()
 }
 
 // RegisterSink14 registers the methods of impl with the given locs. For options, use [Sink14Registrar].
@@ -59,147 +64,47 @@ func (r Sink14Registrar) Register(server *mpreg.Server, impl Sink14, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink14Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink14Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink14Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink14Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink14Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink14Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink14Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink14Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink14Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink14Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink14Client implements [Sink14] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink14Client []mpreg.CallOption
 
 var _ Sink14 = Sink14Client{}
 
 // Drain calls [Sink14Drain].
-func (c Sink14Client) Drain(ctx context.Context, values iter.Seq2[Struct147, error]) (result []Struct147, err error) {
-	err = exact.Call(ctx, Sink14Drain, c, []any{&values}, &result)
+func (c Sink14Client) Drain(ctx context.Context, values iter.Seq2[Struct171, error]) (result []Struct171, err error) {
+	err = _Sink14Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink14Edit].
-func (c Sink14Client) Edit(ctx context.Context, seed uint64, value Struct147) (result Struct147, err error) {
-	err = exact.Call(ctx, Sink14Edit, c, []any{&seed, &value}, &result)
+func (c Sink14Client) Edit(ctx context.Context, seed uint64, value Struct171) (result Struct171, err error) {
+	err = _Sink14Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink14Merge].
-func (c Sink14Client) Merge(ctx context.Context, values []Struct147) (result []Struct147, err error) {
-	err = exact.Call(ctx, Sink14Merge, c, []any{&values}, &result)
+func (c Sink14Client) Merge(ctx context.Context, values []Struct171) (result []Struct171, err error) {
+	err = _Sink14Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink14Pack].
-func (c Sink14Client) Pack(ctx context.Context, first Struct147, rest ...Struct147) (result Pack[Struct147], err error) {
-	err = exact.Call(ctx, Sink14Pack, c, []any{&first, &rest}, &result)
+func (c Sink14Client) Pack(ctx context.Context, first Struct171, rest ...Struct171) (result Pack[Struct171], err error) {
+	err = _Sink14Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink14Unpack].
-func (c Sink14Client) Unpack(ctx context.Context, pack Pack[Struct147]) (result Struct147, err error) {
-	err = exact.Call(ctx, Sink14Unpack, c, []any{&pack}, &result)
+func (c Sink14Client) Unpack(ctx context.Context, pack Pack[Struct171]) (result Struct171, err error) {
+	err = _Sink14Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink14DrainOutput is the result of [Sink14Drain].
-type Sink14DrainOutput struct {
-	Result []Sink14Struct147Mirror `json:"result"`
-}
-
-// Sink14EditOutput is the result of [Sink14Edit].
-type Sink14EditOutput struct {
-	Result  Sink14Struct147Mirror `json:"result"`
-	Arg2    Sink14Struct147Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink14MergeOutput is the result of [Sink14Merge].
-type Sink14MergeOutput struct {
-	Result  []Sink14Struct147Mirror `json:"result"`
-	Arg1    []Sink14Struct147Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink14PackOutput is the result of [Sink14Pack].
-type Sink14PackOutput struct {
-	Result  Sink14PackStruct147Mirror `json:"result"`
-	Arg1    Sink14Struct147Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink14Struct147Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink14UnpackOutput is the result of [Sink14Unpack].
-type Sink14UnpackOutput struct {
-	Result  Sink14Struct147Mirror     `json:"result"`
-	Arg1    Sink14PackStruct147Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink14HeadStruct147Mirror is the form in which exacttest.Head[exacttest.Struct147] is sent.
-type Sink14HeadStruct147Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct147]"`
-	First Sink14Struct147Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink14HeadStruct147Mirror) CopyFrom(v *Head[Struct147]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink14HeadStruct147Mirror) CopyTo(v *Head[Struct147]) error { return exact.FromMirror(v, m) }
-
-// Sink14PackStruct147Mirror is the form in which exacttest.Pack[exacttest.Struct147] is sent.
-type Sink14PackStruct147Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct147]"`
-	Head Sink14HeadStruct147Mirror `json:"Head"`
-	Rest []Sink14Struct147Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink14PackStruct147Mirror) CopyFrom(v *Pack[Struct147]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink14PackStruct147Mirror) CopyTo(v *Pack[Struct147]) error { return exact.FromMirror(v, m) }
-
-// Sink14Struct147Mirror is the form in which exacttest.Struct147 is sent.
-type Sink14Struct147Mirror struct {
-	_  struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct147"`
-	F0 *Sink14Struct147Mirror `json:"F0"`
-	F1 *Sink14Struct147Mirror `json:"F1"`
-	F2 string                 `json:"F2,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink14Struct147Mirror) CopyFrom(v *Struct147) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink14Struct147Mirror) CopyTo(v *Struct147) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct147]) {
-	_ = (*struct{ First Struct147 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct147]) {
-	_ = (*struct {
-		Head[Struct147] "json:\"-\" xml:\"-\""
-		Rest            []Struct147
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct147) {
-	_ = (*struct {
-		F0 *Struct147
-		F1 *Struct147
-		F2 Secret
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink15Drain defines [Sink15.Drain] for call graphs and checks.
-const Sink15Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink15Struct159Mirror, error) bool)) (Sink15DrainOutput, error)] = "exacttest.Sink15.Drain"
+const Sink15Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct190, error]) ([]Struct190, error)] = "Sink15.Drain"
 
 // Sink15Edit defines [Sink15.Edit] for call graphs and checks.
-const Sink15Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink15Struct159Mirror) (Sink15EditOutput, error)] = "exacttest.Sink15.Edit"
+const Sink15Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct190) (Struct190, error)] = "Sink15.Edit"
 
 // Sink15Merge defines [Sink15.Merge] for call graphs and checks.
-const Sink15Merge mpreg.Def[func(ctx context.Context, values []Sink15Struct159Mirror) (Sink15MergeOutput, error)] = "exacttest.Sink15.Merge"
+const Sink15Merge mpreg.Def[func(ctx context.Context, values []Struct190) ([]Struct190, error)] = "Sink15.Merge"
 
 // Sink15Pack defines [Sink15.Pack] for call graphs and checks.
-const Sink15Pack mpreg.Def[func(ctx context.Context, first Sink15Struct159Mirror, rest []Sink15Struct159Mirror) (Sink15PackOutput, error)] = "exacttest.Sink15.Pack"
+const Sink15Pack mpreg.Def[func(ctx context.Context, first Struct190, rest ...Struct190) (Pack[Struct190], error)] = "Sink15.Pack"
 
 // Sink15Unpack defines [Sink15.Unpack] for call graphs and checks.
-const Sink15Unpack mpreg.Def[func(ctx context.Context, pack Sink15PackStruct159Mirror) (Sink15UnpackOutput, error)] = "exacttest.Sink15.Unpack"
+const Sink15Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct190]) (Struct190, error)] = "Sink15.Unpack"
+
+var (
+	_Sink15_form = exact.NewForm([]string{"exacttest.Level", "exacttest.SecretBytes", "exacttest.Struct190.F0"}, nil)
+
+	_Sink15Drain  = exact.NewMethod(Sink15Drain, Sink15.Drain, _Sink15_form, "values-;result")
+	_Sink15Edit   = exact.NewMethod(Sink15Edit, Sink15.Edit, _Sink15_form, "seed,value+;result")
+	_Sink15Merge  = exact.NewMethod(Sink15Merge, Sink15.Merge, _Sink15_form, "values+;result")
+	_Sink15Pack   = exact.NewMethod(Sink15Pack, Sink15.Pack, _Sink15_form, "first+,rest+;result")
+	_Sink15Unpack = exact.NewMethod(Sink15Unpack, Sink15.Unpack, _Sink15_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink15Drain, Sink15Client.Drain)
-	exact.DeclareItem[Struct159]()
-	exact.Declare(Sink15Edit, Sink15Client.Edit)
-	exact.Declare(Sink15Merge, Sink15Client.Merge)
-	exact.Declare(Sink15Pack, Sink15Client.Pack)
-	exact.Declare(Sink15Unpack, Sink15Client.Unpack)
+	exact.DeclareItem[Struct190]()
 }
 
 // RegisterSink15 registers the methods of impl with the given locs. For options, use [Sink15Registrar].
@@ -59,261 +64,47 @@ func (r Sink15Registrar) Register(server *mpreg.Server, impl Sink15, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink15Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink15Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink15Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink15Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink15Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink15Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink15Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink15Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink15Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink15Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink15Client implements [Sink15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink15Client []mpreg.CallOption
 
 var _ Sink15 = Sink15Client{}
 
 // Drain calls [Sink15Drain].
-func (c Sink15Client) Drain(ctx context.Context, values iter.Seq2[Struct159, error]) (result []Struct159, err error) {
-	err = exact.Call(ctx, Sink15Drain, c, []any{&values}, &result)
+func (c Sink15Client) Drain(ctx context.Context, values iter.Seq2[Struct190, error]) (result []Struct190, err error) {
+	err = _Sink15Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink15Edit].
-func (c Sink15Client) Edit(ctx context.Context, seed uint64, value Struct159) (result Struct159, err error) {
-	err = exact.Call(ctx, Sink15Edit, c, []any{&seed, &value}, &result)
+func (c Sink15Client) Edit(ctx context.Context, seed uint64, value Struct190) (result Struct190, err error) {
+	err = _Sink15Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink15Merge].
-func (c Sink15Client) Merge(ctx context.Context, values []Struct159) (result []Struct159, err error) {
-	err = exact.Call(ctx, Sink15Merge, c, []any{&values}, &result)
+func (c Sink15Client) Merge(ctx context.Context, values []Struct190) (result []Struct190, err error) {
+	err = _Sink15Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink15Pack].
-func (c Sink15Client) Pack(ctx context.Context, first Struct159, rest ...Struct159) (result Pack[Struct159], err error) {
-	err = exact.Call(ctx, Sink15Pack, c, []any{&first, &rest}, &result)
+func (c Sink15Client) Pack(ctx context.Context, first Struct190, rest ...Struct190) (result Pack[Struct190], err error) {
+	err = _Sink15Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink15Unpack].
-func (c Sink15Client) Unpack(ctx context.Context, pack Pack[Struct159]) (result Struct159, err error) {
-	err = exact.Call(ctx, Sink15Unpack, c, []any{&pack}, &result)
+func (c Sink15Client) Unpack(ctx context.Context, pack Pack[Struct190]) (result Struct190, err error) {
+	err = _Sink15Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink15DrainOutput is the result of [Sink15Drain].
-type Sink15DrainOutput struct {
-	Result []Sink15Struct159Mirror `json:"result"`
-}
-
-// Sink15EditOutput is the result of [Sink15Edit].
-type Sink15EditOutput struct {
-	Result  Sink15Struct159Mirror `json:"result"`
-	Arg2    Sink15Struct159Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink15MergeOutput is the result of [Sink15Merge].
-type Sink15MergeOutput struct {
-	Result  []Sink15Struct159Mirror `json:"result"`
-	Arg1    []Sink15Struct159Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink15PackOutput is the result of [Sink15Pack].
-type Sink15PackOutput struct {
-	Result  Sink15PackStruct159Mirror `json:"result"`
-	Arg1    Sink15Struct159Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink15Struct159Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink15UnpackOutput is the result of [Sink15Unpack].
-type Sink15UnpackOutput struct {
-	Result  Sink15Struct159Mirror     `json:"result"`
-	Arg1    Sink15PackStruct159Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink15BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Sink15BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Sink15Embedded160Mirror is the form in which exacttest.embedded160 is sent.
-type Sink15Embedded160Mirror struct {
-	_  struct{}                      `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded160"`
-	F0 Sink15Struct161Mirror         `json:"F0"`
-	F1 []byte                        `json:"F1"`
-	F2 map[int]Sink15BoxSecretMirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15Embedded160Mirror) CopyFrom(v *embedded160) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15Embedded160Mirror) CopyTo(v *embedded160) error { return exact.FromMirror(v, m) }
-
-// Sink15HeadStruct159Mirror is the form in which exacttest.Head[exacttest.Struct159] is sent.
-type Sink15HeadStruct159Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct159]"`
-	First Sink15Struct159Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15HeadStruct159Mirror) CopyFrom(v *Head[Struct159]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15HeadStruct159Mirror) CopyTo(v *Head[Struct159]) error { return exact.FromMirror(v, m) }
-
-// Sink15PackStruct159Mirror is the form in which exacttest.Pack[exacttest.Struct159] is sent.
-type Sink15PackStruct159Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct159]"`
-	Head Sink15HeadStruct159Mirror `json:"Head"`
-	Rest []Sink15Struct159Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15PackStruct159Mirror) CopyFrom(v *Pack[Struct159]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15PackStruct159Mirror) CopyTo(v *Pack[Struct159]) error { return exact.FromMirror(v, m) }
-
-// Sink15Struct159Mirror is the form in which exacttest.Struct159 is sent.
-type Sink15Struct159Mirror struct {
-	_           struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct159"`
-	Embedded160 Sink15Embedded160Mirror `json:"Embedded160,omitzero"`
-	F1          Sink15Struct163Mirror   `json:"F1"`
-	F2          []Sink15Struct164Mirror `json:"F2,string"`
-	F3          *struct {
-		Value []bool "json:\"value\""
-	} `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15Struct159Mirror) CopyFrom(v *Struct159) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15Struct159Mirror) CopyTo(v *Struct159) error { return exact.FromMirror(v, m) }
-
-// Sink15Struct161Mirror is the form in which exacttest.Struct161 is sent.
-type Sink15Struct161Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct161"`
-	F0 []byte   `json:"F0"`
-	F1 bool     `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15Struct161Mirror) CopyFrom(v *Struct161) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15Struct161Mirror) CopyTo(v *Struct161) error { return exact.FromMirror(v, m) }
-
-// Sink15Struct163Mirror is the form in which exacttest.Struct163 is sent.
-type Sink15Struct163Mirror struct {
-	_  struct{}        `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct163"`
-	F0 map[string]bool `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15Struct163Mirror) CopyFrom(v *Struct163) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15Struct163Mirror) CopyTo(v *Struct163) error { return exact.FromMirror(v, m) }
-
-// Sink15Struct164Mirror is the form in which exacttest.Struct164 is sent.
-type Sink15Struct164Mirror struct {
-	_  struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct164"`
-	F0 Sink15BoxSecretMirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink15Struct164Mirror) CopyFrom(v *Struct164) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink15Struct164Mirror) CopyTo(v *Struct164) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct159]) {
-	_ = (*struct{ First Struct159 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named162) {
-	_ = (*map[int]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named165) {
-	_ = (*[]bool)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct159]) {
-	_ = (*struct {
-		Head[Struct159] "json:\"-\" xml:\"-\""
-		Rest            []Struct159
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct159) {
-	_ = (*struct {
-		embedded160 "json:\"-\" xml:\"-\""
-		F1          Struct163
-		F2          []Struct164
-		F3          *Named165
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct161) {
-	_ = (*struct {
-		F0 SecretBytes
-		F1 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct163) {
-	_ = (*struct{ F0 map[Secret]bool })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct164) {
-	_ = (*struct{ F0 Box[Secret] })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded160) {
-	_ = (*struct {
-		F0 Struct161
-		F1 SecretBytes
-		F2 Named162
-	})(runGoGenerate) // run "go generate"
 }

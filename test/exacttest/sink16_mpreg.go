@@ -13,27 +13,32 @@ import (
 )
 
 // Sink16Drain defines [Sink16.Drain] for call graphs and checks.
-const Sink16Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink16Struct182Mirror, error) bool)) (Sink16DrainOutput, error)] = "exacttest.Sink16.Drain"
+const Sink16Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct226, error]) ([]Struct226, error)] = "Sink16.Drain"
 
 // Sink16Edit defines [Sink16.Edit] for call graphs and checks.
-const Sink16Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink16Struct182Mirror) (Sink16EditOutput, error)] = "exacttest.Sink16.Edit"
+const Sink16Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct226) (Struct226, error)] = "Sink16.Edit"
 
 // Sink16Merge defines [Sink16.Merge] for call graphs and checks.
-const Sink16Merge mpreg.Def[func(ctx context.Context, values []Sink16Struct182Mirror) (Sink16MergeOutput, error)] = "exacttest.Sink16.Merge"
+const Sink16Merge mpreg.Def[func(ctx context.Context, values []Struct226) ([]Struct226, error)] = "Sink16.Merge"
 
 // Sink16Pack defines [Sink16.Pack] for call graphs and checks.
-const Sink16Pack mpreg.Def[func(ctx context.Context, first Sink16Struct182Mirror, rest []Sink16Struct182Mirror) (Sink16PackOutput, error)] = "exacttest.Sink16.Pack"
+const Sink16Pack mpreg.Def[func(ctx context.Context, first Struct226, rest ...Struct226) (Pack[Struct226], error)] = "Sink16.Pack"
 
 // Sink16Unpack defines [Sink16.Unpack] for call graphs and checks.
-const Sink16Unpack mpreg.Def[func(ctx context.Context, pack Sink16PackStruct182Mirror) (Sink16UnpackOutput, error)] = "exacttest.Sink16.Unpack"
+const Sink16Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct226]) (Struct226, error)] = "Sink16.Unpack"
+
+var (
+	_Sink16_form = exact.NewForm(nil, nil)
+
+	_Sink16Drain  = exact.NewMethod(Sink16Drain, Sink16.Drain, _Sink16_form, "values-;result")
+	_Sink16Edit   = exact.NewMethod(Sink16Edit, Sink16.Edit, _Sink16_form, "seed,value*;result")
+	_Sink16Merge  = exact.NewMethod(Sink16Merge, Sink16.Merge, _Sink16_form, "values*;result")
+	_Sink16Pack   = exact.NewMethod(Sink16Pack, Sink16.Pack, _Sink16_form, "first*,rest*;result")
+	_Sink16Unpack = exact.NewMethod(Sink16Unpack, Sink16.Unpack, _Sink16_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink16Drain, Sink16Client.Drain)
-	exact.DeclareItem[Struct182]()
-	exact.Declare(Sink16Edit, Sink16Client.Edit)
-	exact.Declare(Sink16Merge, Sink16Client.Merge)
-	exact.Declare(Sink16Pack, Sink16Client.Pack)
-	exact.Declare(Sink16Unpack, Sink16Client.Unpack)
+	exact.DeclareItem[Struct226]()
 }
 
 // RegisterSink16 registers the methods of impl with the given locs. For options, use [Sink16Registrar].
@@ -59,192 +64,47 @@ func (r Sink16Registrar) Register(server *mpreg.Server, impl Sink16, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink16Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink16Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink16Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink16Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink16Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink16Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink16Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink16Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink16Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink16Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink16Client implements [Sink16] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink16Client []mpreg.CallOption
 
 var _ Sink16 = Sink16Client{}
 
 // Drain calls [Sink16Drain].
-func (c Sink16Client) Drain(ctx context.Context, values iter.Seq2[Struct182, error]) (result []Struct182, err error) {
-	err = exact.Call(ctx, Sink16Drain, c, []any{&values}, &result)
+func (c Sink16Client) Drain(ctx context.Context, values iter.Seq2[Struct226, error]) (result []Struct226, err error) {
+	err = _Sink16Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink16Edit].
-func (c Sink16Client) Edit(ctx context.Context, seed uint64, value Struct182) (result Struct182, err error) {
-	err = exact.Call(ctx, Sink16Edit, c, []any{&seed, &value}, &result)
+func (c Sink16Client) Edit(ctx context.Context, seed uint64, value Struct226) (result Struct226, err error) {
+	err = _Sink16Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink16Merge].
-func (c Sink16Client) Merge(ctx context.Context, values []Struct182) (result []Struct182, err error) {
-	err = exact.Call(ctx, Sink16Merge, c, []any{&values}, &result)
+func (c Sink16Client) Merge(ctx context.Context, values []Struct226) (result []Struct226, err error) {
+	err = _Sink16Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink16Pack].
-func (c Sink16Client) Pack(ctx context.Context, first Struct182, rest ...Struct182) (result Pack[Struct182], err error) {
-	err = exact.Call(ctx, Sink16Pack, c, []any{&first, &rest}, &result)
+func (c Sink16Client) Pack(ctx context.Context, first Struct226, rest ...Struct226) (result Pack[Struct226], err error) {
+	err = _Sink16Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink16Unpack].
-func (c Sink16Client) Unpack(ctx context.Context, pack Pack[Struct182]) (result Struct182, err error) {
-	err = exact.Call(ctx, Sink16Unpack, c, []any{&pack}, &result)
+func (c Sink16Client) Unpack(ctx context.Context, pack Pack[Struct226]) (result Struct226, err error) {
+	err = _Sink16Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink16DrainOutput is the result of [Sink16Drain].
-type Sink16DrainOutput struct {
-	Result []Sink16Struct182Mirror `json:"result"`
-}
-
-// Sink16EditOutput is the result of [Sink16Edit].
-type Sink16EditOutput struct {
-	Result  Sink16Struct182Mirror `json:"result"`
-	Arg2    Sink16Struct182Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink16MergeOutput is the result of [Sink16Merge].
-type Sink16MergeOutput struct {
-	Result  []Sink16Struct182Mirror `json:"result"`
-	Arg1    []Sink16Struct182Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink16PackOutput is the result of [Sink16Pack].
-type Sink16PackOutput struct {
-	Result  Sink16PackStruct182Mirror `json:"result"`
-	Arg1    Sink16Struct182Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink16Struct182Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink16UnpackOutput is the result of [Sink16Unpack].
-type Sink16UnpackOutput struct {
-	Result  Sink16Struct182Mirror     `json:"result"`
-	Arg1    Sink16PackStruct182Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink16Embedded184Mirror is the form in which exacttest.Embedded184 is sent.
-type Sink16Embedded184Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded184"`
-	F0 string   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink16Embedded184Mirror) CopyFrom(v *Embedded184) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink16Embedded184Mirror) CopyTo(v *Embedded184) error { return exact.FromMirror(v, m) }
-
-// Sink16HeadStruct182Mirror is the form in which exacttest.Head[exacttest.Struct182] is sent.
-type Sink16HeadStruct182Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct182]"`
-	First Sink16Struct182Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink16HeadStruct182Mirror) CopyFrom(v *Head[Struct182]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink16HeadStruct182Mirror) CopyTo(v *Head[Struct182]) error { return exact.FromMirror(v, m) }
-
-// Sink16PackStruct182Mirror is the form in which exacttest.Pack[exacttest.Struct182] is sent.
-type Sink16PackStruct182Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct182]"`
-	Head Sink16HeadStruct182Mirror `json:"Head"`
-	Rest []Sink16Struct182Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink16PackStruct182Mirror) CopyFrom(v *Pack[Struct182]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink16PackStruct182Mirror) CopyTo(v *Pack[Struct182]) error { return exact.FromMirror(v, m) }
-
-// Sink16Struct182Mirror is the form in which exacttest.Struct182 is sent.
-type Sink16Struct182Mirror struct {
-	_         struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct182"`
-	Struct183 *Sink16Struct183Mirror `json:"f1"`
-	F1        *Sink16Struct182Mirror `json:"F1,string"`
-	F2        [][]string             `json:"F2"`
-	F3        map[int]*struct {
-		Value *float64 "json:\"value\""
-	} `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink16Struct182Mirror) CopyFrom(v *Struct182) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink16Struct182Mirror) CopyTo(v *Struct182) error { return exact.FromMirror(v, m) }
-
-// Sink16Struct183Mirror is the form in which exacttest.Struct183 is sent.
-type Sink16Struct183Mirror struct {
-	_           struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct183"`
-	F1          Time                    `json:"F1"`
-	Embedded184 Sink16Embedded184Mirror `json:"Embedded184,string"`
-	F3          []byte                  `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink16Struct183Mirror) CopyFrom(v *Struct183) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink16Struct183Mirror) CopyTo(v *Struct183) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded184) {
-	_ = (*struct{ F0 Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct182]) {
-	_ = (*struct{ First Struct182 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct182]) {
-	_ = (*struct {
-		Head[Struct182] "json:\"-\" xml:\"-\""
-		Rest            []Struct182
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct182) {
-	_ = (*struct {
-		*Struct183 "json:\"-\" xml:\"-\""
-		F1         *Struct182
-		F2         [][]string
-		F3         map[int]**float64
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct183) {
-	_ = (*struct {
-		lock0       Mutex
-		F1          Time
-		Embedded184 "json:\"-\" xml:\"-\""
-		F3          URL
-	})(runGoGenerate) // run "go generate"
 }

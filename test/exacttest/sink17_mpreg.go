@@ -13,27 +13,32 @@ import (
 )
 
 // Sink17Drain defines [Sink17.Drain] for call graphs and checks.
-const Sink17Drain mpreg.Def[func(ctx context.Context, values func(yield func(*Sink17Struct188Mirror, error) bool)) (Sink17DrainOutput, error)] = "exacttest.Sink17.Drain"
+const Sink17Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[float64, error]) ([]float64, error)] = "Sink17.Drain"
 
 // Sink17Edit defines [Sink17.Edit] for call graphs and checks.
-const Sink17Edit mpreg.Def[func(ctx context.Context, seed uint64, value *Sink17Struct188Mirror) (Sink17EditOutput, error)] = "exacttest.Sink17.Edit"
+const Sink17Edit mpreg.Def[func(ctx context.Context, seed uint64, value float64) (float64, error)] = "Sink17.Edit"
 
 // Sink17Merge defines [Sink17.Merge] for call graphs and checks.
-const Sink17Merge mpreg.Def[func(ctx context.Context, values []*Sink17Struct188Mirror) (Sink17MergeOutput, error)] = "exacttest.Sink17.Merge"
+const Sink17Merge mpreg.Def[func(ctx context.Context, values []float64) ([]float64, error)] = "Sink17.Merge"
 
 // Sink17Pack defines [Sink17.Pack] for call graphs and checks.
-const Sink17Pack mpreg.Def[func(ctx context.Context, first *Sink17Struct188Mirror, rest []*Sink17Struct188Mirror) (Sink17PackOutput, error)] = "exacttest.Sink17.Pack"
+const Sink17Pack mpreg.Def[func(ctx context.Context, first float64, rest ...float64) (Pack[float64], error)] = "Sink17.Pack"
 
 // Sink17Unpack defines [Sink17.Unpack] for call graphs and checks.
-const Sink17Unpack mpreg.Def[func(ctx context.Context, pack Sink17PackStruct188Mirror) (Sink17UnpackOutput, error)] = "exacttest.Sink17.Unpack"
+const Sink17Unpack mpreg.Def[func(ctx context.Context, pack Pack[float64]) (float64, error)] = "Sink17.Unpack"
+
+var (
+	_Sink17_form = exact.NewForm(nil, nil)
+
+	_Sink17Drain  = exact.NewMethod(Sink17Drain, Sink17.Drain, _Sink17_form, "values;result")
+	_Sink17Edit   = exact.NewMethod(Sink17Edit, Sink17.Edit, _Sink17_form, "seed,value;result")
+	_Sink17Merge  = exact.NewMethod(Sink17Merge, Sink17.Merge, _Sink17_form, "values+;result")
+	_Sink17Pack   = exact.NewMethod(Sink17Pack, Sink17.Pack, _Sink17_form, "first,rest+;result")
+	_Sink17Unpack = exact.NewMethod(Sink17Unpack, Sink17.Unpack, _Sink17_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink17Drain, Sink17Client.Drain)
-	exact.DeclareItem[*Struct188]()
-	exact.Declare(Sink17Edit, Sink17Client.Edit)
-	exact.Declare(Sink17Merge, Sink17Client.Merge)
-	exact.Declare(Sink17Pack, Sink17Client.Pack)
-	exact.Declare(Sink17Unpack, Sink17Client.Unpack)
+	exact.DeclareItem[float64]()
 }
 
 // RegisterSink17 registers the methods of impl with the given locs. For options, use [Sink17Registrar].
@@ -59,136 +64,47 @@ func (r Sink17Registrar) Register(server *mpreg.Server, impl Sink17, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink17Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink17Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink17Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink17Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink17Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink17Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink17Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink17Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink17Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink17Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink17Client implements [Sink17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink17Client []mpreg.CallOption
 
 var _ Sink17 = Sink17Client{}
 
 // Drain calls [Sink17Drain].
-func (c Sink17Client) Drain(ctx context.Context, values iter.Seq2[*Struct188, error]) (result []*Struct188, err error) {
-	err = exact.Call(ctx, Sink17Drain, c, []any{&values}, &result)
+func (c Sink17Client) Drain(ctx context.Context, values iter.Seq2[float64, error]) (result []float64, err error) {
+	err = _Sink17Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink17Edit].
-func (c Sink17Client) Edit(ctx context.Context, seed uint64, value *Struct188) (result *Struct188, err error) {
-	err = exact.Call(ctx, Sink17Edit, c, []any{&seed, &value}, &result)
+func (c Sink17Client) Edit(ctx context.Context, seed uint64, value float64) (result float64, err error) {
+	err = _Sink17Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink17Merge].
-func (c Sink17Client) Merge(ctx context.Context, values []*Struct188) (result []*Struct188, err error) {
-	err = exact.Call(ctx, Sink17Merge, c, []any{&values}, &result)
+func (c Sink17Client) Merge(ctx context.Context, values []float64) (result []float64, err error) {
+	err = _Sink17Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink17Pack].
-func (c Sink17Client) Pack(ctx context.Context, first *Struct188, rest ...*Struct188) (result Pack[*Struct188], err error) {
-	err = exact.Call(ctx, Sink17Pack, c, []any{&first, &rest}, &result)
+func (c Sink17Client) Pack(ctx context.Context, first float64, rest ...float64) (result Pack[float64], err error) {
+	err = _Sink17Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink17Unpack].
-func (c Sink17Client) Unpack(ctx context.Context, pack Pack[*Struct188]) (result *Struct188, err error) {
-	err = exact.Call(ctx, Sink17Unpack, c, []any{&pack}, &result)
+func (c Sink17Client) Unpack(ctx context.Context, pack Pack[float64]) (result float64, err error) {
+	err = _Sink17Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink17DrainOutput is the result of [Sink17Drain].
-type Sink17DrainOutput struct {
-	Result []*Sink17Struct188Mirror `json:"result"`
-}
-
-// Sink17EditOutput is the result of [Sink17Edit].
-type Sink17EditOutput struct {
-	Result  *Sink17Struct188Mirror `json:"result"`
-	Arg2    *Sink17Struct188Mirror `json:"arg2,omitzero"`
-	Changed [][]string             `json:"changed,omitzero"`
-}
-
-// Sink17MergeOutput is the result of [Sink17Merge].
-type Sink17MergeOutput struct {
-	Result  []*Sink17Struct188Mirror `json:"result"`
-	Arg1    []*Sink17Struct188Mirror `json:"arg1,omitzero"`
-	Changed [][]string               `json:"changed,omitzero"`
-}
-
-// Sink17PackOutput is the result of [Sink17Pack].
-type Sink17PackOutput struct {
-	Result  Sink17PackStruct188Mirror `json:"result"`
-	Arg1    *Sink17Struct188Mirror    `json:"arg1,omitzero"`
-	Arg2    []*Sink17Struct188Mirror  `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink17UnpackOutput is the result of [Sink17Unpack].
-type Sink17UnpackOutput struct {
-	Result  *Sink17Struct188Mirror    `json:"result"`
-	Arg1    Sink17PackStruct188Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink17HeadStruct188Mirror is the form in which exacttest.Head[*exacttest.Struct188] is sent.
-type Sink17HeadStruct188Mirror struct {
-	_     struct{}               `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[*github.com/mpreg/mpreg/test/exacttest.Struct188]"`
-	First *Sink17Struct188Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink17HeadStruct188Mirror) CopyFrom(v *Head[*Struct188]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink17HeadStruct188Mirror) CopyTo(v *Head[*Struct188]) error { return exact.FromMirror(v, m) }
-
-// Sink17PackStruct188Mirror is the form in which exacttest.Pack[*exacttest.Struct188] is sent.
-type Sink17PackStruct188Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[*github.com/mpreg/mpreg/test/exacttest.Struct188]"`
-	Head Sink17HeadStruct188Mirror `json:"Head"`
-	Rest []*Sink17Struct188Mirror  `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink17PackStruct188Mirror) CopyFrom(v *Pack[*Struct188]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink17PackStruct188Mirror) CopyTo(v *Pack[*Struct188]) error { return exact.FromMirror(v, m) }
-
-// Sink17Struct188Mirror is the form in which exacttest.Struct188 is sent.
-type Sink17Struct188Mirror struct {
-	_  struct{}          `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct188"`
-	F0 map[string]uint64 `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink17Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink17Struct188Mirror) CopyTo(v *Struct188) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[*Struct188]) {
-	_ = (*struct{ First *Struct188 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[*Struct188]) {
-	_ = (*struct {
-		Head[*Struct188] "json:\"-\" xml:\"-\""
-		Rest             []*Struct188
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct188) {
-	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink18Drain defines [Sink18.Drain] for call graphs and checks.
-const Sink18Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink18Struct215Mirror, error) bool)) (Sink18DrainOutput, error)] = "exacttest.Sink18.Drain"
+const Sink18Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Struct277, error]) ([]Struct277, error)] = "Sink18.Drain"
 
 // Sink18Edit defines [Sink18.Edit] for call graphs and checks.
-const Sink18Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink18Struct215Mirror) (Sink18EditOutput, error)] = "exacttest.Sink18.Edit"
+const Sink18Edit mpreg.Def[func(ctx context.Context, seed uint64, value Struct277) (Struct277, error)] = "Sink18.Edit"
 
 // Sink18Merge defines [Sink18.Merge] for call graphs and checks.
-const Sink18Merge mpreg.Def[func(ctx context.Context, values []Sink18Struct215Mirror) (Sink18MergeOutput, error)] = "exacttest.Sink18.Merge"
+const Sink18Merge mpreg.Def[func(ctx context.Context, values []Struct277) ([]Struct277, error)] = "Sink18.Merge"
 
 // Sink18Pack defines [Sink18.Pack] for call graphs and checks.
-const Sink18Pack mpreg.Def[func(ctx context.Context, first Sink18Struct215Mirror, rest []Sink18Struct215Mirror) (Sink18PackOutput, error)] = "exacttest.Sink18.Pack"
+const Sink18Pack mpreg.Def[func(ctx context.Context, first Struct277, rest ...Struct277) (Pack[Struct277], error)] = "Sink18.Pack"
 
 // Sink18Unpack defines [Sink18.Unpack] for call graphs and checks.
-const Sink18Unpack mpreg.Def[func(ctx context.Context, pack Sink18PackStruct215Mirror) (Sink18UnpackOutput, error)] = "exacttest.Sink18.Unpack"
+const Sink18Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct277]) (Struct277, error)] = "Sink18.Unpack"
+
+var (
+	_Sink18_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Level", "exacttest.Secret", "exacttest.Struct277.Embedded278.Struct279"}, nil)
+
+	_Sink18Drain  = exact.NewMethod(Sink18Drain, Sink18.Drain, _Sink18_form, "values-;result")
+	_Sink18Edit   = exact.NewMethod(Sink18Edit, Sink18.Edit, _Sink18_form, "seed,value*;result")
+	_Sink18Merge  = exact.NewMethod(Sink18Merge, Sink18.Merge, _Sink18_form, "values*;result")
+	_Sink18Pack   = exact.NewMethod(Sink18Pack, Sink18.Pack, _Sink18_form, "first*,rest*;result")
+	_Sink18Unpack = exact.NewMethod(Sink18Unpack, Sink18.Unpack, _Sink18_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink18Drain, Sink18Client.Drain)
-	exact.DeclareItem[Struct215]()
-	exact.Declare(Sink18Edit, Sink18Client.Edit)
-	exact.Declare(Sink18Merge, Sink18Client.Merge)
-	exact.Declare(Sink18Pack, Sink18Client.Pack)
-	exact.Declare(Sink18Unpack, Sink18Client.Unpack)
+	exact.DeclareItem[Struct277]()
 }
 
 // RegisterSink18 registers the methods of impl with the given locs. For options, use [Sink18Registrar].
@@ -59,204 +64,47 @@ func (r Sink18Registrar) Register(server *mpreg.Server, impl Sink18, locs ...str
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink18Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink18Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink18Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink18Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink18Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink18Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink18Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink18Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink18Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink18Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink18Client implements [Sink18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink18Client []mpreg.CallOption
 
 var _ Sink18 = Sink18Client{}
 
 // Drain calls [Sink18Drain].
-func (c Sink18Client) Drain(ctx context.Context, values iter.Seq2[Struct215, error]) (result []Struct215, err error) {
-	err = exact.Call(ctx, Sink18Drain, c, []any{&values}, &result)
+func (c Sink18Client) Drain(ctx context.Context, values iter.Seq2[Struct277, error]) (result []Struct277, err error) {
+	err = _Sink18Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink18Edit].
-func (c Sink18Client) Edit(ctx context.Context, seed uint64, value Struct215) (result Struct215, err error) {
-	err = exact.Call(ctx, Sink18Edit, c, []any{&seed, &value}, &result)
+func (c Sink18Client) Edit(ctx context.Context, seed uint64, value Struct277) (result Struct277, err error) {
+	err = _Sink18Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink18Merge].
-func (c Sink18Client) Merge(ctx context.Context, values []Struct215) (result []Struct215, err error) {
-	err = exact.Call(ctx, Sink18Merge, c, []any{&values}, &result)
+func (c Sink18Client) Merge(ctx context.Context, values []Struct277) (result []Struct277, err error) {
+	err = _Sink18Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink18Pack].
-func (c Sink18Client) Pack(ctx context.Context, first Struct215, rest ...Struct215) (result Pack[Struct215], err error) {
-	err = exact.Call(ctx, Sink18Pack, c, []any{&first, &rest}, &result)
+func (c Sink18Client) Pack(ctx context.Context, first Struct277, rest ...Struct277) (result Pack[Struct277], err error) {
+	err = _Sink18Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink18Unpack].
-func (c Sink18Client) Unpack(ctx context.Context, pack Pack[Struct215]) (result Struct215, err error) {
-	err = exact.Call(ctx, Sink18Unpack, c, []any{&pack}, &result)
+func (c Sink18Client) Unpack(ctx context.Context, pack Pack[Struct277]) (result Struct277, err error) {
+	err = _Sink18Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink18DrainOutput is the result of [Sink18Drain].
-type Sink18DrainOutput struct {
-	Result []Sink18Struct215Mirror `json:"result"`
-}
-
-// Sink18EditOutput is the result of [Sink18Edit].
-type Sink18EditOutput struct {
-	Result  Sink18Struct215Mirror `json:"result"`
-	Arg2    Sink18Struct215Mirror `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink18MergeOutput is the result of [Sink18Merge].
-type Sink18MergeOutput struct {
-	Result  []Sink18Struct215Mirror `json:"result"`
-	Arg1    []Sink18Struct215Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink18PackOutput is the result of [Sink18Pack].
-type Sink18PackOutput struct {
-	Result  Sink18PackStruct215Mirror `json:"result"`
-	Arg1    Sink18Struct215Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink18Struct215Mirror   `json:"arg2,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink18UnpackOutput is the result of [Sink18Unpack].
-type Sink18UnpackOutput struct {
-	Result  Sink18Struct215Mirror     `json:"result"`
-	Arg1    Sink18PackStruct215Mirror `json:"arg1,omitzero"`
-	Changed [][]string                `json:"changed,omitzero"`
-}
-
-// Sink18Embedded216Mirror is the form in which exacttest.embedded216 is sent.
-type Sink18Embedded216Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded216"`
-	F0 bool                    `json:"F0"`
-	F1 []Sink18Struct217Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink18Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink18Embedded216Mirror) CopyTo(v *embedded216) error { return exact.FromMirror(v, m) }
-
-// Sink18HeadStruct215Mirror is the form in which exacttest.Head[exacttest.Struct215] is sent.
-type Sink18HeadStruct215Mirror struct {
-	_     struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct215]"`
-	First Sink18Struct215Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink18HeadStruct215Mirror) CopyFrom(v *Head[Struct215]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink18HeadStruct215Mirror) CopyTo(v *Head[Struct215]) error { return exact.FromMirror(v, m) }
-
-// Sink18PackStruct215Mirror is the form in which exacttest.Pack[exacttest.Struct215] is sent.
-type Sink18PackStruct215Mirror struct {
-	_    struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct215]"`
-	Head Sink18HeadStruct215Mirror `json:"Head"`
-	Rest []Sink18Struct215Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink18PackStruct215Mirror) CopyFrom(v *Pack[Struct215]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink18PackStruct215Mirror) CopyTo(v *Pack[Struct215]) error { return exact.FromMirror(v, m) }
-
-// Sink18Struct215Mirror is the form in which exacttest.Struct215 is sent.
-type Sink18Struct215Mirror struct {
-	_           struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct215"`
-	F0          []byte                      `json:"F0"`
-	Embedded216 Sink18Embedded216Mirror     `json:"Embedded216"`
-	F2          map[string]map[string][]any `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink18Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink18Struct215Mirror) CopyTo(v *Struct215) error { return exact.FromMirror(v, m) }
-
-// Sink18Struct217Mirror is the form in which exacttest.Struct217 is sent.
-type Sink18Struct217Mirror struct {
-	_  struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct217"`
-	F0 Addr                        `json:"F0"`
-	F1 *Sink18Struct217Mirror      `json:"F1,omitempty"`
-	F2 map[string]Sink18TreeMirror `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink18Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink18Struct217Mirror) CopyTo(v *Struct217) error { return exact.FromMirror(v, m) }
-
-// Sink18TreeMirror is the form in which exacttest.Tree is sent.
-type Sink18TreeMirror map[string]Sink18TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct215]) {
-	_ = (*struct{ First Struct215 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named218) {
-	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named219) {
-	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct215]) {
-	_ = (*struct {
-		Head[Struct215] "json:\"-\" xml:\"-\""
-		Rest            []Struct215
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct215) {
-	_ = (*struct {
-		F0          []byte
-		embedded216 "json:\"-\" xml:\"-\""
-		F2          map[string]Named219
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct217) {
-	_ = (*struct {
-		F0 Addr
-		F1 *Struct217
-		F2 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded216) {
-	_ = (*struct {
-		F0 bool
-		F1 Named218
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,37 +13,32 @@ import (
 )
 
 // Sink1Drain defines [Sink1.Drain] for call graphs and checks.
-const Sink1Drain mpreg.Def[func(ctx context.Context, values func(yield func(*struct {
-	Value []string "json:\"value\""
-}, error) bool)) (Sink1DrainOutput, error)] = "exacttest.Sink1.Drain"
+const Sink1Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[*[]Secret, error]) ([]*[]Secret, error)] = "Sink1.Drain"
 
 // Sink1Edit defines [Sink1.Edit] for call graphs and checks.
-const Sink1Edit mpreg.Def[func(ctx context.Context, seed uint64, value *struct {
-	Value []string "json:\"value\""
-}) (Sink1EditOutput, error)] = "exacttest.Sink1.Edit"
+const Sink1Edit mpreg.Def[func(ctx context.Context, seed uint64, value *[]Secret) (*[]Secret, error)] = "Sink1.Edit"
 
 // Sink1Merge defines [Sink1.Merge] for call graphs and checks.
-const Sink1Merge mpreg.Def[func(ctx context.Context, values []*struct {
-	Value []string "json:\"value\""
-}) (Sink1MergeOutput, error)] = "exacttest.Sink1.Merge"
+const Sink1Merge mpreg.Def[func(ctx context.Context, values []*[]Secret) ([]*[]Secret, error)] = "Sink1.Merge"
 
 // Sink1Pack defines [Sink1.Pack] for call graphs and checks.
-const Sink1Pack mpreg.Def[func(ctx context.Context, first *struct {
-	Value []string "json:\"value\""
-}, rest []*struct {
-	Value []string "json:\"value\""
-}) (Sink1PackOutput, error)] = "exacttest.Sink1.Pack"
+const Sink1Pack mpreg.Def[func(ctx context.Context, first *[]Secret, rest ...*[]Secret) (Pack[*[]Secret], error)] = "Sink1.Pack"
 
 // Sink1Unpack defines [Sink1.Unpack] for call graphs and checks.
-const Sink1Unpack mpreg.Def[func(ctx context.Context, pack Sink1PackSecretMirror) (Sink1UnpackOutput, error)] = "exacttest.Sink1.Unpack"
+const Sink1Unpack mpreg.Def[func(ctx context.Context, pack Pack[*[]Secret]) (*[]Secret, error)] = "Sink1.Unpack"
+
+var (
+	_Sink1_form = exact.NewForm([]string{"exacttest.Secret"}, nil)
+
+	_Sink1Drain  = exact.NewMethod(Sink1Drain, Sink1.Drain, _Sink1_form, "values-;result")
+	_Sink1Edit   = exact.NewMethod(Sink1Edit, Sink1.Edit, _Sink1_form, "seed,value+;result")
+	_Sink1Merge  = exact.NewMethod(Sink1Merge, Sink1.Merge, _Sink1_form, "values+;result")
+	_Sink1Pack   = exact.NewMethod(Sink1Pack, Sink1.Pack, _Sink1_form, "first+,rest+;result")
+	_Sink1Unpack = exact.NewMethod(Sink1Unpack, Sink1.Unpack, _Sink1_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink1Drain, Sink1Client.Drain)
 	exact.DeclareItem[*[]Secret]()
-	exact.Declare(Sink1Edit, Sink1Client.Edit)
-	exact.Declare(Sink1Merge, Sink1Client.Merge)
-	exact.Declare(Sink1Pack, Sink1Client.Pack)
-	exact.Declare(Sink1Unpack, Sink1Client.Unpack)
 }
 
 // RegisterSink1 registers the methods of impl with the given locs. For options, use [Sink1Registrar].
@@ -69,144 +64,47 @@ func (r Sink1Registrar) Register(server *mpreg.Server, impl Sink1, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink1Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink1Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink1Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink1Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink1Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink1Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink1Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink1Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink1Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink1Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink1Client implements [Sink1] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink1Client []mpreg.CallOption
 
 var _ Sink1 = Sink1Client{}
 
 // Drain calls [Sink1Drain].
 func (c Sink1Client) Drain(ctx context.Context, values iter.Seq2[*[]Secret, error]) (result []*[]Secret, err error) {
-	err = exact.Call(ctx, Sink1Drain, c, []any{&values}, &result)
+	err = _Sink1Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink1Edit].
 func (c Sink1Client) Edit(ctx context.Context, seed uint64, value *[]Secret) (result *[]Secret, err error) {
-	err = exact.Call(ctx, Sink1Edit, c, []any{&seed, &value}, &result)
+	err = _Sink1Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink1Merge].
 func (c Sink1Client) Merge(ctx context.Context, values []*[]Secret) (result []*[]Secret, err error) {
-	err = exact.Call(ctx, Sink1Merge, c, []any{&values}, &result)
+	err = _Sink1Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink1Pack].
 func (c Sink1Client) Pack(ctx context.Context, first *[]Secret, rest ...*[]Secret) (result Pack[*[]Secret], err error) {
-	err = exact.Call(ctx, Sink1Pack, c, []any{&first, &rest}, &result)
+	err = _Sink1Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink1Unpack].
 func (c Sink1Client) Unpack(ctx context.Context, pack Pack[*[]Secret]) (result *[]Secret, err error) {
-	err = exact.Call(ctx, Sink1Unpack, c, []any{&pack}, &result)
+	err = _Sink1Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink1DrainOutput is the result of [Sink1Drain].
-type Sink1DrainOutput struct {
-	Result []*struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-}
-
-// Sink1EditOutput is the result of [Sink1Edit].
-type Sink1EditOutput struct {
-	Result *struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-	Arg2 *struct {
-		Value []string "json:\"value\""
-	} `json:"arg2,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink1MergeOutput is the result of [Sink1Merge].
-type Sink1MergeOutput struct {
-	Result []*struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-	Arg1 []*struct {
-		Value []string "json:\"value\""
-	} `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink1PackOutput is the result of [Sink1Pack].
-type Sink1PackOutput struct {
-	Result Sink1PackSecretMirror `json:"result"`
-	Arg1   *struct {
-		Value []string "json:\"value\""
-	} `json:"arg1,omitzero"`
-	Arg2 []*struct {
-		Value []string "json:\"value\""
-	} `json:"arg2,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink1UnpackOutput is the result of [Sink1Unpack].
-type Sink1UnpackOutput struct {
-	Result *struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-	Arg1    Sink1PackSecretMirror `json:"arg1,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink1HeadSecretMirror is the form in which exacttest.Head[*[]exacttest.Secret] is sent.
-type Sink1HeadSecretMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[*[]github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	First *struct {
-		Value []string "json:\"value\""
-	} `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink1HeadSecretMirror) CopyFrom(v *Head[*[]Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink1HeadSecretMirror) CopyTo(v *Head[*[]Secret]) error { return exact.FromMirror(v, m) }
-
-// Sink1PackSecretMirror is the form in which exacttest.Pack[*[]exacttest.Secret] is sent.
-type Sink1PackSecretMirror struct {
-	_    struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[*[]github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Head Sink1HeadSecretMirror `json:"Head"`
-	Rest []*struct {
-		Value []string "json:\"value\""
-	} `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink1PackSecretMirror) CopyFrom(v *Pack[*[]Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink1PackSecretMirror) CopyTo(v *Pack[*[]Secret]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[*[]Secret]) {
-	_ = (*struct{ First *[]Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[*[]Secret]) {
-	_ = (*struct {
-		Head[*[]Secret] "json:\"-\" xml:\"-\""
-		Rest            []*[]Secret
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
 }

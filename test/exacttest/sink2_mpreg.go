@@ -13,27 +13,32 @@ import (
 )
 
 // Sink2Drain defines [Sink2.Drain] for call graphs and checks.
-const Sink2Drain mpreg.Def[func(ctx context.Context, values func(yield func([]byte, error) bool)) (Sink2DrainOutput, error)] = "exacttest.Sink2.Drain"
+const Sink2Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[[]byte, error]) ([][]byte, error)] = "Sink2.Drain"
 
 // Sink2Edit defines [Sink2.Edit] for call graphs and checks.
-const Sink2Edit mpreg.Def[func(ctx context.Context, seed uint64, value []byte) (Sink2EditOutput, error)] = "exacttest.Sink2.Edit"
+const Sink2Edit mpreg.Def[func(ctx context.Context, seed uint64, value []byte) ([]byte, error)] = "Sink2.Edit"
 
 // Sink2Merge defines [Sink2.Merge] for call graphs and checks.
-const Sink2Merge mpreg.Def[func(ctx context.Context, values [][]byte) (Sink2MergeOutput, error)] = "exacttest.Sink2.Merge"
+const Sink2Merge mpreg.Def[func(ctx context.Context, values [][]byte) ([][]byte, error)] = "Sink2.Merge"
 
 // Sink2Pack defines [Sink2.Pack] for call graphs and checks.
-const Sink2Pack mpreg.Def[func(ctx context.Context, first []byte, rest [][]byte) (Sink2PackOutput, error)] = "exacttest.Sink2.Pack"
+const Sink2Pack mpreg.Def[func(ctx context.Context, first []byte, rest ...[]byte) (Pack[[]byte], error)] = "Sink2.Pack"
 
 // Sink2Unpack defines [Sink2.Unpack] for call graphs and checks.
-const Sink2Unpack mpreg.Def[func(ctx context.Context, pack Sink2PackByteMirror) (Sink2UnpackOutput, error)] = "exacttest.Sink2.Unpack"
+const Sink2Unpack mpreg.Def[func(ctx context.Context, pack Pack[[]byte]) ([]byte, error)] = "Sink2.Unpack"
+
+var (
+	_Sink2_form = exact.NewForm(nil, nil)
+
+	_Sink2Drain  = exact.NewMethod(Sink2Drain, Sink2.Drain, _Sink2_form, "values-;result")
+	_Sink2Edit   = exact.NewMethod(Sink2Edit, Sink2.Edit, _Sink2_form, "seed,value+;result")
+	_Sink2Merge  = exact.NewMethod(Sink2Merge, Sink2.Merge, _Sink2_form, "values+;result")
+	_Sink2Pack   = exact.NewMethod(Sink2Pack, Sink2.Pack, _Sink2_form, "first+,rest+;result")
+	_Sink2Unpack = exact.NewMethod(Sink2Unpack, Sink2.Unpack, _Sink2_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink2Drain, Sink2Client.Drain)
 	exact.DeclareItem[[]byte]()
-	exact.Declare(Sink2Edit, Sink2Client.Edit)
-	exact.Declare(Sink2Merge, Sink2Client.Merge)
-	exact.Declare(Sink2Pack, Sink2Client.Pack)
-	exact.Declare(Sink2Unpack, Sink2Client.Unpack)
 }
 
 // RegisterSink2 registers the methods of impl with the given locs. For options, use [Sink2Registrar].
@@ -59,119 +64,47 @@ func (r Sink2Registrar) Register(server *mpreg.Server, impl Sink2, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink2Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink2Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink2Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink2Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink2Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink2Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink2Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink2Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink2Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink2Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink2Client implements [Sink2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink2Client []mpreg.CallOption
 
 var _ Sink2 = Sink2Client{}
 
 // Drain calls [Sink2Drain].
 func (c Sink2Client) Drain(ctx context.Context, values iter.Seq2[[]byte, error]) (result [][]byte, err error) {
-	err = exact.Call(ctx, Sink2Drain, c, []any{&values}, &result)
+	err = _Sink2Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink2Edit].
 func (c Sink2Client) Edit(ctx context.Context, seed uint64, value []byte) (result []byte, err error) {
-	err = exact.Call(ctx, Sink2Edit, c, []any{&seed, &value}, &result)
+	err = _Sink2Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink2Merge].
 func (c Sink2Client) Merge(ctx context.Context, values [][]byte) (result [][]byte, err error) {
-	err = exact.Call(ctx, Sink2Merge, c, []any{&values}, &result)
+	err = _Sink2Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink2Pack].
 func (c Sink2Client) Pack(ctx context.Context, first []byte, rest ...[]byte) (result Pack[[]byte], err error) {
-	err = exact.Call(ctx, Sink2Pack, c, []any{&first, &rest}, &result)
+	err = _Sink2Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink2Unpack].
 func (c Sink2Client) Unpack(ctx context.Context, pack Pack[[]byte]) (result []byte, err error) {
-	err = exact.Call(ctx, Sink2Unpack, c, []any{&pack}, &result)
+	err = _Sink2Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink2DrainOutput is the result of [Sink2Drain].
-type Sink2DrainOutput struct {
-	Result [][]byte `json:"result"`
-}
-
-// Sink2EditOutput is the result of [Sink2Edit].
-type Sink2EditOutput struct {
-	Result  []byte     `json:"result"`
-	Arg2    []byte     `json:"arg2,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink2MergeOutput is the result of [Sink2Merge].
-type Sink2MergeOutput struct {
-	Result  [][]byte   `json:"result"`
-	Arg1    [][]byte   `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink2PackOutput is the result of [Sink2Pack].
-type Sink2PackOutput struct {
-	Result  Sink2PackByteMirror `json:"result"`
-	Arg1    []byte              `json:"arg1,omitzero"`
-	Arg2    [][]byte            `json:"arg2,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink2UnpackOutput is the result of [Sink2Unpack].
-type Sink2UnpackOutput struct {
-	Result  []byte              `json:"result"`
-	Arg1    Sink2PackByteMirror `json:"arg1,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink2HeadByteMirror is the form in which exacttest.Head[[]byte] is sent.
-type Sink2HeadByteMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[[]byte]"`
-	First []byte   `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink2HeadByteMirror) CopyFrom(v *Head[[]byte]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink2HeadByteMirror) CopyTo(v *Head[[]byte]) error { return exact.FromMirror(v, m) }
-
-// Sink2PackByteMirror is the form in which exacttest.Pack[[]byte] is sent.
-type Sink2PackByteMirror struct {
-	_    struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[[]byte]"`
-	Head Sink2HeadByteMirror `json:"Head"`
-	Rest [][]byte            `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink2PackByteMirror) CopyFrom(v *Pack[[]byte]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink2PackByteMirror) CopyTo(v *Pack[[]byte]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[[]byte]) {
-	_ = (*struct{ First []byte })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[[]byte]) {
-	_ = (*struct {
-		Head[[]byte] "json:\"-\" xml:\"-\""
-		Rest         [][]byte
-	})(runGoGenerate) // run "go generate"
 }

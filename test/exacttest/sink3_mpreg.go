@@ -13,27 +13,32 @@ import (
 )
 
 // Sink3Drain defines [Sink3.Drain] for call graphs and checks.
-const Sink3Drain mpreg.Def[func(ctx context.Context, values func(yield func(*Sink3HeadTimeMirror, error) bool)) (Sink3DrainOutput, error)] = "exacttest.Sink3.Drain"
+const Sink3Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[*Head[Time], error]) ([]*Head[Time], error)] = "Sink3.Drain"
 
 // Sink3Edit defines [Sink3.Edit] for call graphs and checks.
-const Sink3Edit mpreg.Def[func(ctx context.Context, seed uint64, value *Sink3HeadTimeMirror) (Sink3EditOutput, error)] = "exacttest.Sink3.Edit"
+const Sink3Edit mpreg.Def[func(ctx context.Context, seed uint64, value *Head[Time]) (*Head[Time], error)] = "Sink3.Edit"
 
 // Sink3Merge defines [Sink3.Merge] for call graphs and checks.
-const Sink3Merge mpreg.Def[func(ctx context.Context, values []*Sink3HeadTimeMirror) (Sink3MergeOutput, error)] = "exacttest.Sink3.Merge"
+const Sink3Merge mpreg.Def[func(ctx context.Context, values []*Head[Time]) ([]*Head[Time], error)] = "Sink3.Merge"
 
 // Sink3Pack defines [Sink3.Pack] for call graphs and checks.
-const Sink3Pack mpreg.Def[func(ctx context.Context, first *Sink3HeadTimeMirror, rest []*Sink3HeadTimeMirror) (Sink3PackOutput, error)] = "exacttest.Sink3.Pack"
+const Sink3Pack mpreg.Def[func(ctx context.Context, first *Head[Time], rest ...*Head[Time]) (Pack[*Head[Time]], error)] = "Sink3.Pack"
 
 // Sink3Unpack defines [Sink3.Unpack] for call graphs and checks.
-const Sink3Unpack mpreg.Def[func(ctx context.Context, pack Sink3PackHeadTimeMirror) (Sink3UnpackOutput, error)] = "exacttest.Sink3.Unpack"
+const Sink3Unpack mpreg.Def[func(ctx context.Context, pack Pack[*Head[Time]]) (*Head[Time], error)] = "Sink3.Unpack"
+
+var (
+	_Sink3_form = exact.NewForm(nil, nil)
+
+	_Sink3Drain  = exact.NewMethod(Sink3Drain, Sink3.Drain, _Sink3_form, "values-;result")
+	_Sink3Edit   = exact.NewMethod(Sink3Edit, Sink3.Edit, _Sink3_form, "seed,value+;result")
+	_Sink3Merge  = exact.NewMethod(Sink3Merge, Sink3.Merge, _Sink3_form, "values+;result")
+	_Sink3Pack   = exact.NewMethod(Sink3Pack, Sink3.Pack, _Sink3_form, "first+,rest+;result")
+	_Sink3Unpack = exact.NewMethod(Sink3Unpack, Sink3.Unpack, _Sink3_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink3Drain, Sink3Client.Drain)
 	exact.DeclareItem[*Head[Time]]()
-	exact.Declare(Sink3Edit, Sink3Client.Edit)
-	exact.Declare(Sink3Merge, Sink3Client.Merge)
-	exact.Declare(Sink3Pack, Sink3Client.Pack)
-	exact.Declare(Sink3Unpack, Sink3Client.Unpack)
 }
 
 // RegisterSink3 registers the methods of impl with the given locs. For options, use [Sink3Registrar].
@@ -59,136 +64,47 @@ func (r Sink3Registrar) Register(server *mpreg.Server, impl Sink3, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink3Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink3Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink3Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink3Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink3Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink3Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink3Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink3Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink3Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink3Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink3Client implements [Sink3] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink3Client []mpreg.CallOption
 
 var _ Sink3 = Sink3Client{}
 
 // Drain calls [Sink3Drain].
 func (c Sink3Client) Drain(ctx context.Context, values iter.Seq2[*Head[Time], error]) (result []*Head[Time], err error) {
-	err = exact.Call(ctx, Sink3Drain, c, []any{&values}, &result)
+	err = _Sink3Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink3Edit].
 func (c Sink3Client) Edit(ctx context.Context, seed uint64, value *Head[Time]) (result *Head[Time], err error) {
-	err = exact.Call(ctx, Sink3Edit, c, []any{&seed, &value}, &result)
+	err = _Sink3Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink3Merge].
 func (c Sink3Client) Merge(ctx context.Context, values []*Head[Time]) (result []*Head[Time], err error) {
-	err = exact.Call(ctx, Sink3Merge, c, []any{&values}, &result)
+	err = _Sink3Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink3Pack].
 func (c Sink3Client) Pack(ctx context.Context, first *Head[Time], rest ...*Head[Time]) (result Pack[*Head[Time]], err error) {
-	err = exact.Call(ctx, Sink3Pack, c, []any{&first, &rest}, &result)
+	err = _Sink3Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink3Unpack].
 func (c Sink3Client) Unpack(ctx context.Context, pack Pack[*Head[Time]]) (result *Head[Time], err error) {
-	err = exact.Call(ctx, Sink3Unpack, c, []any{&pack}, &result)
+	err = _Sink3Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink3DrainOutput is the result of [Sink3Drain].
-type Sink3DrainOutput struct {
-	Result []*Sink3HeadTimeMirror `json:"result"`
-}
-
-// Sink3EditOutput is the result of [Sink3Edit].
-type Sink3EditOutput struct {
-	Result  *Sink3HeadTimeMirror `json:"result"`
-	Arg2    *Sink3HeadTimeMirror `json:"arg2,omitzero"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// Sink3MergeOutput is the result of [Sink3Merge].
-type Sink3MergeOutput struct {
-	Result  []*Sink3HeadTimeMirror `json:"result"`
-	Arg1    []*Sink3HeadTimeMirror `json:"arg1,omitzero"`
-	Changed [][]string             `json:"changed,omitzero"`
-}
-
-// Sink3PackOutput is the result of [Sink3Pack].
-type Sink3PackOutput struct {
-	Result  Sink3PackHeadTimeMirror `json:"result"`
-	Arg1    *Sink3HeadTimeMirror    `json:"arg1,omitzero"`
-	Arg2    []*Sink3HeadTimeMirror  `json:"arg2,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink3UnpackOutput is the result of [Sink3Unpack].
-type Sink3UnpackOutput struct {
-	Result  *Sink3HeadTimeMirror    `json:"result"`
-	Arg1    Sink3PackHeadTimeMirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink3HeadHeadTimeMirror is the form in which exacttest.Head[*exacttest.Head[exacttest.Time]] is sent.
-type Sink3HeadHeadTimeMirror struct {
-	_     struct{}             `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[*github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Time]]"`
-	First *Sink3HeadTimeMirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink3HeadHeadTimeMirror) CopyFrom(v *Head[*Head[Time]]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink3HeadHeadTimeMirror) CopyTo(v *Head[*Head[Time]]) error { return exact.FromMirror(v, m) }
-
-// Sink3HeadTimeMirror is the form in which exacttest.Head[exacttest.Time] is sent.
-type Sink3HeadTimeMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Time]"`
-	First Time     `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink3HeadTimeMirror) CopyFrom(v *Head[Time]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink3HeadTimeMirror) CopyTo(v *Head[Time]) error { return exact.FromMirror(v, m) }
-
-// Sink3PackHeadTimeMirror is the form in which exacttest.Pack[*exacttest.Head[exacttest.Time]] is sent.
-type Sink3PackHeadTimeMirror struct {
-	_    struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[*github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Time]]"`
-	Head Sink3HeadHeadTimeMirror `json:"Head"`
-	Rest []*Sink3HeadTimeMirror  `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink3PackHeadTimeMirror) CopyFrom(v *Pack[*Head[Time]]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink3PackHeadTimeMirror) CopyTo(v *Pack[*Head[Time]]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[*Head[Time]]) {
-	_ = (*struct{ First *Head[Time] })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Time]) {
-	_ = (*struct{ First Time })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[*Head[Time]]) {
-	_ = (*struct {
-		Head[*Head[Time]] "json:\"-\" xml:\"-\""
-		Rest              []*Head[Time]
-	})(runGoGenerate) // run "go generate"
 }

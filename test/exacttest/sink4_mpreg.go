@@ -13,27 +13,32 @@ import (
 )
 
 // Sink4Drain defines [Sink4.Drain] for call graphs and checks.
-const Sink4Drain mpreg.Def[func(ctx context.Context, values func(yield func(map[ID]uint64, error) bool)) (Sink4DrainOutput, error)] = "exacttest.Sink4.Drain"
+const Sink4Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[map[ID]uint64, error]) ([]map[ID]uint64, error)] = "Sink4.Drain"
 
 // Sink4Edit defines [Sink4.Edit] for call graphs and checks.
-const Sink4Edit mpreg.Def[func(ctx context.Context, seed uint64, value map[ID]uint64) (Sink4EditOutput, error)] = "exacttest.Sink4.Edit"
+const Sink4Edit mpreg.Def[func(ctx context.Context, seed uint64, value map[ID]uint64) (map[ID]uint64, error)] = "Sink4.Edit"
 
 // Sink4Merge defines [Sink4.Merge] for call graphs and checks.
-const Sink4Merge mpreg.Def[func(ctx context.Context, values []map[ID]uint64) (Sink4MergeOutput, error)] = "exacttest.Sink4.Merge"
+const Sink4Merge mpreg.Def[func(ctx context.Context, values []map[ID]uint64) ([]map[ID]uint64, error)] = "Sink4.Merge"
 
 // Sink4Pack defines [Sink4.Pack] for call graphs and checks.
-const Sink4Pack mpreg.Def[func(ctx context.Context, first map[ID]uint64, rest []map[ID]uint64) (Sink4PackOutput, error)] = "exacttest.Sink4.Pack"
+const Sink4Pack mpreg.Def[func(ctx context.Context, first map[ID]uint64, rest ...map[ID]uint64) (Pack[map[ID]uint64], error)] = "Sink4.Pack"
 
 // Sink4Unpack defines [Sink4.Unpack] for call graphs and checks.
-const Sink4Unpack mpreg.Def[func(ctx context.Context, pack Sink4PackMapIDUint64Mirror) (Sink4UnpackOutput, error)] = "exacttest.Sink4.Unpack"
+const Sink4Unpack mpreg.Def[func(ctx context.Context, pack Pack[map[ID]uint64]) (map[ID]uint64, error)] = "Sink4.Unpack"
+
+var (
+	_Sink4_form = exact.NewForm(nil, nil)
+
+	_Sink4Drain  = exact.NewMethod(Sink4Drain, Sink4.Drain, _Sink4_form, "values-;result")
+	_Sink4Edit   = exact.NewMethod(Sink4Edit, Sink4.Edit, _Sink4_form, "seed,value*;result")
+	_Sink4Merge  = exact.NewMethod(Sink4Merge, Sink4.Merge, _Sink4_form, "values*;result")
+	_Sink4Pack   = exact.NewMethod(Sink4Pack, Sink4.Pack, _Sink4_form, "first*,rest*;result")
+	_Sink4Unpack = exact.NewMethod(Sink4Unpack, Sink4.Unpack, _Sink4_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink4Drain, Sink4Client.Drain)
 	exact.DeclareItem[map[ID]uint64]()
-	exact.Declare(Sink4Edit, Sink4Client.Edit)
-	exact.Declare(Sink4Merge, Sink4Client.Merge)
-	exact.Declare(Sink4Pack, Sink4Client.Pack)
-	exact.Declare(Sink4Unpack, Sink4Client.Unpack)
 }
 
 // RegisterSink4 registers the methods of impl with the given locs. For options, use [Sink4Registrar].
@@ -59,127 +64,47 @@ func (r Sink4Registrar) Register(server *mpreg.Server, impl Sink4, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink4Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink4Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink4Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink4Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink4Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink4Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink4Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink4Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink4Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink4Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink4Client implements [Sink4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink4Client []mpreg.CallOption
 
 var _ Sink4 = Sink4Client{}
 
 // Drain calls [Sink4Drain].
 func (c Sink4Client) Drain(ctx context.Context, values iter.Seq2[map[ID]uint64, error]) (result []map[ID]uint64, err error) {
-	err = exact.Call(ctx, Sink4Drain, c, []any{&values}, &result)
+	err = _Sink4Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink4Edit].
 func (c Sink4Client) Edit(ctx context.Context, seed uint64, value map[ID]uint64) (result map[ID]uint64, err error) {
-	err = exact.Call(ctx, Sink4Edit, c, []any{&seed, &value}, &result)
+	err = _Sink4Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink4Merge].
 func (c Sink4Client) Merge(ctx context.Context, values []map[ID]uint64) (result []map[ID]uint64, err error) {
-	err = exact.Call(ctx, Sink4Merge, c, []any{&values}, &result)
+	err = _Sink4Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink4Pack].
 func (c Sink4Client) Pack(ctx context.Context, first map[ID]uint64, rest ...map[ID]uint64) (result Pack[map[ID]uint64], err error) {
-	err = exact.Call(ctx, Sink4Pack, c, []any{&first, &rest}, &result)
+	err = _Sink4Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink4Unpack].
 func (c Sink4Client) Unpack(ctx context.Context, pack Pack[map[ID]uint64]) (result map[ID]uint64, err error) {
-	err = exact.Call(ctx, Sink4Unpack, c, []any{&pack}, &result)
+	err = _Sink4Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink4DrainOutput is the result of [Sink4Drain].
-type Sink4DrainOutput struct {
-	Result []map[ID]uint64 `json:"result"`
-}
-
-// Sink4EditOutput is the result of [Sink4Edit].
-type Sink4EditOutput struct {
-	Result  map[ID]uint64 `json:"result"`
-	Arg2    map[ID]uint64 `json:"arg2,omitzero"`
-	Changed [][]string    `json:"changed,omitzero"`
-}
-
-// Sink4MergeOutput is the result of [Sink4Merge].
-type Sink4MergeOutput struct {
-	Result  []map[ID]uint64 `json:"result"`
-	Arg1    []map[ID]uint64 `json:"arg1,omitzero"`
-	Changed [][]string      `json:"changed,omitzero"`
-}
-
-// Sink4PackOutput is the result of [Sink4Pack].
-type Sink4PackOutput struct {
-	Result  Sink4PackMapIDUint64Mirror `json:"result"`
-	Arg1    map[ID]uint64              `json:"arg1,omitzero"`
-	Arg2    []map[ID]uint64            `json:"arg2,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Sink4UnpackOutput is the result of [Sink4Unpack].
-type Sink4UnpackOutput struct {
-	Result  map[ID]uint64              `json:"result"`
-	Arg1    Sink4PackMapIDUint64Mirror `json:"arg1,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// Sink4HeadMapIDUint64Mirror is the form in which exacttest.Head[map[exacttest.ID]uint64] is sent.
-type Sink4HeadMapIDUint64Mirror struct {
-	_     struct{}      `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[map[github.com/mpreg/mpreg/test/exacttest.ID]uint64]"`
-	First map[ID]uint64 `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink4HeadMapIDUint64Mirror) CopyFrom(v *Head[map[ID]uint64]) error {
-	return exact.ToMirror(m, v)
-}
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink4HeadMapIDUint64Mirror) CopyTo(v *Head[map[ID]uint64]) error {
-	return exact.FromMirror(v, m)
-}
-
-// Sink4PackMapIDUint64Mirror is the form in which exacttest.Pack[map[exacttest.ID]uint64] is sent.
-type Sink4PackMapIDUint64Mirror struct {
-	_    struct{}                   `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[map[github.com/mpreg/mpreg/test/exacttest.ID]uint64]"`
-	Head Sink4HeadMapIDUint64Mirror `json:"Head"`
-	Rest []map[ID]uint64            `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink4PackMapIDUint64Mirror) CopyFrom(v *Pack[map[ID]uint64]) error {
-	return exact.ToMirror(m, v)
-}
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink4PackMapIDUint64Mirror) CopyTo(v *Pack[map[ID]uint64]) error {
-	return exact.FromMirror(v, m)
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[map[ID]uint64]) {
-	_ = (*struct{ First map[ID]uint64 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[map[ID]uint64]) {
-	_ = (*struct {
-		Head[map[ID]uint64] "json:\"-\" xml:\"-\""
-		Rest                []map[ID]uint64
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink5Drain defines [Sink5.Drain] for call graphs and checks.
-const Sink5Drain mpreg.Def[func(ctx context.Context, values func(yield func(Addr, error) bool)) (Sink5DrainOutput, error)] = "exacttest.Sink5.Drain"
+const Sink5Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[RawMessage, error]) ([]RawMessage, error)] = "Sink5.Drain"
 
 // Sink5Edit defines [Sink5.Edit] for call graphs and checks.
-const Sink5Edit mpreg.Def[func(ctx context.Context, seed uint64, value Addr) (Sink5EditOutput, error)] = "exacttest.Sink5.Edit"
+const Sink5Edit mpreg.Def[func(ctx context.Context, seed uint64, value RawMessage) (RawMessage, error)] = "Sink5.Edit"
 
 // Sink5Merge defines [Sink5.Merge] for call graphs and checks.
-const Sink5Merge mpreg.Def[func(ctx context.Context, values []Addr) (Sink5MergeOutput, error)] = "exacttest.Sink5.Merge"
+const Sink5Merge mpreg.Def[func(ctx context.Context, values []RawMessage) ([]RawMessage, error)] = "Sink5.Merge"
 
 // Sink5Pack defines [Sink5.Pack] for call graphs and checks.
-const Sink5Pack mpreg.Def[func(ctx context.Context, first Addr, rest []Addr) (Sink5PackOutput, error)] = "exacttest.Sink5.Pack"
+const Sink5Pack mpreg.Def[func(ctx context.Context, first RawMessage, rest ...RawMessage) (Pack[RawMessage], error)] = "Sink5.Pack"
 
 // Sink5Unpack defines [Sink5.Unpack] for call graphs and checks.
-const Sink5Unpack mpreg.Def[func(ctx context.Context, pack Sink5PackAddrMirror) (Sink5UnpackOutput, error)] = "exacttest.Sink5.Unpack"
+const Sink5Unpack mpreg.Def[func(ctx context.Context, pack Pack[RawMessage]) (RawMessage, error)] = "Sink5.Unpack"
+
+var (
+	_Sink5_form = exact.NewForm(nil, nil)
+
+	_Sink5Drain  = exact.NewMethod(Sink5Drain, Sink5.Drain, _Sink5_form, "values-;result")
+	_Sink5Edit   = exact.NewMethod(Sink5Edit, Sink5.Edit, _Sink5_form, "seed,value+;result")
+	_Sink5Merge  = exact.NewMethod(Sink5Merge, Sink5.Merge, _Sink5_form, "values+;result")
+	_Sink5Pack   = exact.NewMethod(Sink5Pack, Sink5.Pack, _Sink5_form, "first+,rest+;result")
+	_Sink5Unpack = exact.NewMethod(Sink5Unpack, Sink5.Unpack, _Sink5_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink5Drain, Sink5Client.Drain)
-	exact.DeclareItem[Addr]()
-	exact.Declare(Sink5Edit, Sink5Client.Edit)
-	exact.Declare(Sink5Merge, Sink5Client.Merge)
-	exact.Declare(Sink5Pack, Sink5Client.Pack)
-	exact.Declare(Sink5Unpack, Sink5Client.Unpack)
+	exact.DeclareItem[RawMessage]()
 }
 
 // RegisterSink5 registers the methods of impl with the given locs. For options, use [Sink5Registrar].
@@ -59,116 +64,47 @@ func (r Sink5Registrar) Register(server *mpreg.Server, impl Sink5, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink5Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink5Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink5Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink5Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink5Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink5Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink5Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink5Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink5Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink5Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink5Client implements [Sink5] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink5Client []mpreg.CallOption
 
 var _ Sink5 = Sink5Client{}
 
 // Drain calls [Sink5Drain].
-func (c Sink5Client) Drain(ctx context.Context, values iter.Seq2[Addr, error]) (result []Addr, err error) {
-	err = exact.Call(ctx, Sink5Drain, c, []any{&values}, &result)
+func (c Sink5Client) Drain(ctx context.Context, values iter.Seq2[RawMessage, error]) (result []RawMessage, err error) {
+	err = _Sink5Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink5Edit].
-func (c Sink5Client) Edit(ctx context.Context, seed uint64, value Addr) (result Addr, err error) {
-	err = exact.Call(ctx, Sink5Edit, c, []any{&seed, &value}, &result)
+func (c Sink5Client) Edit(ctx context.Context, seed uint64, value RawMessage) (result RawMessage, err error) {
+	err = _Sink5Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink5Merge].
-func (c Sink5Client) Merge(ctx context.Context, values []Addr) (result []Addr, err error) {
-	err = exact.Call(ctx, Sink5Merge, c, []any{&values}, &result)
+func (c Sink5Client) Merge(ctx context.Context, values []RawMessage) (result []RawMessage, err error) {
+	err = _Sink5Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink5Pack].
-func (c Sink5Client) Pack(ctx context.Context, first Addr, rest ...Addr) (result Pack[Addr], err error) {
-	err = exact.Call(ctx, Sink5Pack, c, []any{&first, &rest}, &result)
+func (c Sink5Client) Pack(ctx context.Context, first RawMessage, rest ...RawMessage) (result Pack[RawMessage], err error) {
+	err = _Sink5Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink5Unpack].
-func (c Sink5Client) Unpack(ctx context.Context, pack Pack[Addr]) (result Addr, err error) {
-	err = exact.Call(ctx, Sink5Unpack, c, []any{&pack}, &result)
+func (c Sink5Client) Unpack(ctx context.Context, pack Pack[RawMessage]) (result RawMessage, err error) {
+	err = _Sink5Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink5DrainOutput is the result of [Sink5Drain].
-type Sink5DrainOutput struct {
-	Result []Addr `json:"result"`
-}
-
-// Sink5EditOutput is the result of [Sink5Edit].
-type Sink5EditOutput struct {
-	Result Addr `json:"result"`
-}
-
-// Sink5MergeOutput is the result of [Sink5Merge].
-type Sink5MergeOutput struct {
-	Result  []Addr     `json:"result"`
-	Arg1    []Addr     `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink5PackOutput is the result of [Sink5Pack].
-type Sink5PackOutput struct {
-	Result  Sink5PackAddrMirror `json:"result"`
-	Arg2    []Addr              `json:"arg2,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink5UnpackOutput is the result of [Sink5Unpack].
-type Sink5UnpackOutput struct {
-	Result  Addr                `json:"result"`
-	Arg1    Sink5PackAddrMirror `json:"arg1,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink5HeadAddrMirror is the form in which exacttest.Head[exacttest.Addr] is sent.
-type Sink5HeadAddrMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Addr]"`
-	First Addr     `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink5HeadAddrMirror) CopyFrom(v *Head[Addr]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink5HeadAddrMirror) CopyTo(v *Head[Addr]) error { return exact.FromMirror(v, m) }
-
-// Sink5PackAddrMirror is the form in which exacttest.Pack[exacttest.Addr] is sent.
-type Sink5PackAddrMirror struct {
-	_    struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Addr]"`
-	Head Sink5HeadAddrMirror `json:"Head"`
-	Rest []Addr              `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink5PackAddrMirror) CopyFrom(v *Pack[Addr]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink5PackAddrMirror) CopyTo(v *Pack[Addr]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Addr]) {
-	_ = (*struct{ First Addr })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Addr]) {
-	_ = (*struct {
-		Head[Addr] "json:\"-\" xml:\"-\""
-		Rest       []Addr
-	})(runGoGenerate) // run "go generate"
 }

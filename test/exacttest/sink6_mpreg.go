@@ -13,27 +13,32 @@ import (
 )
 
 // Sink6Drain defines [Sink6.Drain] for call graphs and checks.
-const Sink6Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink6Struct17Mirror, error) bool)) (Sink6DrainOutput, error)] = "exacttest.Sink6.Drain"
+const Sink6Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[any, error]) ([]any, error)] = "Sink6.Drain"
 
 // Sink6Edit defines [Sink6.Edit] for call graphs and checks.
-const Sink6Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink6Struct17Mirror) (Sink6EditOutput, error)] = "exacttest.Sink6.Edit"
+const Sink6Edit mpreg.Def[func(ctx context.Context, seed uint64, value any) (any, error)] = "Sink6.Edit"
 
 // Sink6Merge defines [Sink6.Merge] for call graphs and checks.
-const Sink6Merge mpreg.Def[func(ctx context.Context, values []Sink6Struct17Mirror) (Sink6MergeOutput, error)] = "exacttest.Sink6.Merge"
+const Sink6Merge mpreg.Def[func(ctx context.Context, values []any) ([]any, error)] = "Sink6.Merge"
 
 // Sink6Pack defines [Sink6.Pack] for call graphs and checks.
-const Sink6Pack mpreg.Def[func(ctx context.Context, first Sink6Struct17Mirror, rest []Sink6Struct17Mirror) (Sink6PackOutput, error)] = "exacttest.Sink6.Pack"
+const Sink6Pack mpreg.Def[func(ctx context.Context, first any, rest ...any) (Pack[any], error)] = "Sink6.Pack"
 
 // Sink6Unpack defines [Sink6.Unpack] for call graphs and checks.
-const Sink6Unpack mpreg.Def[func(ctx context.Context, pack Sink6PackStruct17Mirror) (Sink6UnpackOutput, error)] = "exacttest.Sink6.Unpack"
+const Sink6Unpack mpreg.Def[func(ctx context.Context, pack Pack[any]) (any, error)] = "Sink6.Unpack"
+
+var (
+	_Sink6_form = exact.NewForm(nil, nil)
+
+	_Sink6Drain  = exact.NewMethod(Sink6Drain, Sink6.Drain, _Sink6_form, "values-;result")
+	_Sink6Edit   = exact.NewMethod(Sink6Edit, Sink6.Edit, _Sink6_form, "seed,value*;result")
+	_Sink6Merge  = exact.NewMethod(Sink6Merge, Sink6.Merge, _Sink6_form, "values*;result")
+	_Sink6Pack   = exact.NewMethod(Sink6Pack, Sink6.Pack, _Sink6_form, "first*,rest*;result")
+	_Sink6Unpack = exact.NewMethod(Sink6Unpack, Sink6.Unpack, _Sink6_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink6Drain, Sink6Client.Drain)
-	exact.DeclareItem[Struct17]()
-	exact.Declare(Sink6Edit, Sink6Client.Edit)
-	exact.Declare(Sink6Merge, Sink6Client.Merge)
-	exact.Declare(Sink6Pack, Sink6Client.Pack)
-	exact.Declare(Sink6Unpack, Sink6Client.Unpack)
+	exact.DeclareItem[any]()
 }
 
 // RegisterSink6 registers the methods of impl with the given locs. For options, use [Sink6Registrar].
@@ -59,188 +64,47 @@ func (r Sink6Registrar) Register(server *mpreg.Server, impl Sink6, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink6Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink6Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink6Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink6Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink6Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink6Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink6Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink6Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink6Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink6Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink6Client implements [Sink6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink6Client []mpreg.CallOption
 
 var _ Sink6 = Sink6Client{}
 
 // Drain calls [Sink6Drain].
-func (c Sink6Client) Drain(ctx context.Context, values iter.Seq2[Struct17, error]) (result []Struct17, err error) {
-	err = exact.Call(ctx, Sink6Drain, c, []any{&values}, &result)
+func (c Sink6Client) Drain(ctx context.Context, values iter.Seq2[any, error]) (result []any, err error) {
+	err = _Sink6Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink6Edit].
-func (c Sink6Client) Edit(ctx context.Context, seed uint64, value Struct17) (result Struct17, err error) {
-	err = exact.Call(ctx, Sink6Edit, c, []any{&seed, &value}, &result)
+func (c Sink6Client) Edit(ctx context.Context, seed uint64, value any) (result any, err error) {
+	err = _Sink6Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink6Merge].
-func (c Sink6Client) Merge(ctx context.Context, values []Struct17) (result []Struct17, err error) {
-	err = exact.Call(ctx, Sink6Merge, c, []any{&values}, &result)
+func (c Sink6Client) Merge(ctx context.Context, values []any) (result []any, err error) {
+	err = _Sink6Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink6Pack].
-func (c Sink6Client) Pack(ctx context.Context, first Struct17, rest ...Struct17) (result Pack[Struct17], err error) {
-	err = exact.Call(ctx, Sink6Pack, c, []any{&first, &rest}, &result)
+func (c Sink6Client) Pack(ctx context.Context, first any, rest ...any) (result Pack[any], err error) {
+	err = _Sink6Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink6Unpack].
-func (c Sink6Client) Unpack(ctx context.Context, pack Pack[Struct17]) (result Struct17, err error) {
-	err = exact.Call(ctx, Sink6Unpack, c, []any{&pack}, &result)
+func (c Sink6Client) Unpack(ctx context.Context, pack Pack[any]) (result any, err error) {
+	err = _Sink6Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink6DrainOutput is the result of [Sink6Drain].
-type Sink6DrainOutput struct {
-	Result []Sink6Struct17Mirror `json:"result"`
-}
-
-// Sink6EditOutput is the result of [Sink6Edit].
-type Sink6EditOutput struct {
-	Result  Sink6Struct17Mirror `json:"result"`
-	Arg2    Sink6Struct17Mirror `json:"arg2,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink6MergeOutput is the result of [Sink6Merge].
-type Sink6MergeOutput struct {
-	Result  []Sink6Struct17Mirror `json:"result"`
-	Arg1    []Sink6Struct17Mirror `json:"arg1,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink6PackOutput is the result of [Sink6Pack].
-type Sink6PackOutput struct {
-	Result  Sink6PackStruct17Mirror `json:"result"`
-	Arg1    Sink6Struct17Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink6Struct17Mirror   `json:"arg2,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink6UnpackOutput is the result of [Sink6Unpack].
-type Sink6UnpackOutput struct {
-	Result  Sink6Struct17Mirror     `json:"result"`
-	Arg1    Sink6PackStruct17Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink6HeadStruct17Mirror is the form in which exacttest.Head[exacttest.Struct17] is sent.
-type Sink6HeadStruct17Mirror struct {
-	_     struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct17]"`
-	First Sink6Struct17Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink6HeadStruct17Mirror) CopyFrom(v *Head[Struct17]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink6HeadStruct17Mirror) CopyTo(v *Head[Struct17]) error { return exact.FromMirror(v, m) }
-
-// Sink6PackStruct17Mirror is the form in which exacttest.Pack[exacttest.Struct17] is sent.
-type Sink6PackStruct17Mirror struct {
-	_    struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct17]"`
-	Head Sink6HeadStruct17Mirror `json:"Head"`
-	Rest []Sink6Struct17Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink6PackStruct17Mirror) CopyFrom(v *Pack[Struct17]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink6PackStruct17Mirror) CopyTo(v *Pack[Struct17]) error { return exact.FromMirror(v, m) }
-
-// Sink6Struct17Mirror is the form in which exacttest.Struct17 is sent.
-type Sink6Struct17Mirror struct {
-	_  struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct17"`
-	F0 [][][][]byte          `json:"F0"`
-	F1 []Sink6Struct19Mirror `json:"F1,omitzero"`
-	F2 bool                  `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink6Struct17Mirror) CopyFrom(v *Struct17) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink6Struct17Mirror) CopyTo(v *Struct17) error { return exact.FromMirror(v, m) }
-
-// Sink6Struct19Mirror is the form in which exacttest.Struct19 is sent.
-type Sink6Struct19Mirror struct {
-	_  struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct19"`
-	F0 []byte              `json:"F0"`
-	F2 map[ID]any          `json:"F2,string"`
-	F3 Sink6Struct20Mirror `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink6Struct19Mirror) CopyFrom(v *Struct19) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink6Struct19Mirror) CopyTo(v *Struct19) error { return exact.FromMirror(v, m) }
-
-// Sink6Struct20Mirror is the form in which exacttest.Struct20 is sent.
-type Sink6Struct20Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct20"`
-	F0 Duration `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink6Struct20Mirror) CopyFrom(v *Struct20) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink6Struct20Mirror) CopyTo(v *Struct20) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct17]) {
-	_ = (*struct{ First Struct17 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named18) {
-	_ = (*[][]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct17]) {
-	_ = (*struct {
-		Head[Struct17] "json:\"-\" xml:\"-\""
-		Rest           []Struct17
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct17) {
-	_ = (*struct {
-		F0 [][]Named18
-		F1 []Struct19
-		F2 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct19) {
-	_ = (*struct {
-		F0    []byte
-		lock1 Mutex
-		F2    map[ID]any
-		F3    Struct20
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct20) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink7Drain defines [Sink7.Drain] for call graphs and checks.
-const Sink7Drain mpreg.Def[func(ctx context.Context, values func(yield func(ID, error) bool)) (Sink7DrainOutput, error)] = "exacttest.Sink7.Drain"
+const Sink7Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Status, error]) ([]Status, error)] = "Sink7.Drain"
 
 // Sink7Edit defines [Sink7.Edit] for call graphs and checks.
-const Sink7Edit mpreg.Def[func(ctx context.Context, seed uint64, value ID) (Sink7EditOutput, error)] = "exacttest.Sink7.Edit"
+const Sink7Edit mpreg.Def[func(ctx context.Context, seed uint64, value Status) (Status, error)] = "Sink7.Edit"
 
 // Sink7Merge defines [Sink7.Merge] for call graphs and checks.
-const Sink7Merge mpreg.Def[func(ctx context.Context, values []ID) (Sink7MergeOutput, error)] = "exacttest.Sink7.Merge"
+const Sink7Merge mpreg.Def[func(ctx context.Context, values []Status) ([]Status, error)] = "Sink7.Merge"
 
 // Sink7Pack defines [Sink7.Pack] for call graphs and checks.
-const Sink7Pack mpreg.Def[func(ctx context.Context, first ID, rest []ID) (Sink7PackOutput, error)] = "exacttest.Sink7.Pack"
+const Sink7Pack mpreg.Def[func(ctx context.Context, first Status, rest ...Status) (Pack[Status], error)] = "Sink7.Pack"
 
 // Sink7Unpack defines [Sink7.Unpack] for call graphs and checks.
-const Sink7Unpack mpreg.Def[func(ctx context.Context, pack Sink7PackIDMirror) (Sink7UnpackOutput, error)] = "exacttest.Sink7.Unpack"
+const Sink7Unpack mpreg.Def[func(ctx context.Context, pack Pack[Status]) (Status, error)] = "Sink7.Unpack"
+
+var (
+	_Sink7_form = exact.NewForm(nil, nil)
+
+	_Sink7Drain  = exact.NewMethod(Sink7Drain, Sink7.Drain, _Sink7_form, "values;result")
+	_Sink7Edit   = exact.NewMethod(Sink7Edit, Sink7.Edit, _Sink7_form, "seed,value;result")
+	_Sink7Merge  = exact.NewMethod(Sink7Merge, Sink7.Merge, _Sink7_form, "values+;result")
+	_Sink7Pack   = exact.NewMethod(Sink7Pack, Sink7.Pack, _Sink7_form, "first,rest+;result")
+	_Sink7Unpack = exact.NewMethod(Sink7Unpack, Sink7.Unpack, _Sink7_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink7Drain, Sink7Client.Drain)
-	exact.DeclareItem[ID]()
-	exact.Declare(Sink7Edit, Sink7Client.Edit)
-	exact.Declare(Sink7Merge, Sink7Client.Merge)
-	exact.Declare(Sink7Pack, Sink7Client.Pack)
-	exact.Declare(Sink7Unpack, Sink7Client.Unpack)
+	exact.DeclareItem[Status]()
 }
 
 // RegisterSink7 registers the methods of impl with the given locs. For options, use [Sink7Registrar].
@@ -59,116 +64,47 @@ func (r Sink7Registrar) Register(server *mpreg.Server, impl Sink7, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink7Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink7Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink7Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink7Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink7Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink7Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink7Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink7Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink7Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink7Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink7Client implements [Sink7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink7Client []mpreg.CallOption
 
 var _ Sink7 = Sink7Client{}
 
 // Drain calls [Sink7Drain].
-func (c Sink7Client) Drain(ctx context.Context, values iter.Seq2[ID, error]) (result []ID, err error) {
-	err = exact.Call(ctx, Sink7Drain, c, []any{&values}, &result)
+func (c Sink7Client) Drain(ctx context.Context, values iter.Seq2[Status, error]) (result []Status, err error) {
+	err = _Sink7Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink7Edit].
-func (c Sink7Client) Edit(ctx context.Context, seed uint64, value ID) (result ID, err error) {
-	err = exact.Call(ctx, Sink7Edit, c, []any{&seed, &value}, &result)
+func (c Sink7Client) Edit(ctx context.Context, seed uint64, value Status) (result Status, err error) {
+	err = _Sink7Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink7Merge].
-func (c Sink7Client) Merge(ctx context.Context, values []ID) (result []ID, err error) {
-	err = exact.Call(ctx, Sink7Merge, c, []any{&values}, &result)
+func (c Sink7Client) Merge(ctx context.Context, values []Status) (result []Status, err error) {
+	err = _Sink7Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink7Pack].
-func (c Sink7Client) Pack(ctx context.Context, first ID, rest ...ID) (result Pack[ID], err error) {
-	err = exact.Call(ctx, Sink7Pack, c, []any{&first, &rest}, &result)
+func (c Sink7Client) Pack(ctx context.Context, first Status, rest ...Status) (result Pack[Status], err error) {
+	err = _Sink7Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink7Unpack].
-func (c Sink7Client) Unpack(ctx context.Context, pack Pack[ID]) (result ID, err error) {
-	err = exact.Call(ctx, Sink7Unpack, c, []any{&pack}, &result)
+func (c Sink7Client) Unpack(ctx context.Context, pack Pack[Status]) (result Status, err error) {
+	err = _Sink7Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink7DrainOutput is the result of [Sink7Drain].
-type Sink7DrainOutput struct {
-	Result []ID `json:"result"`
-}
-
-// Sink7EditOutput is the result of [Sink7Edit].
-type Sink7EditOutput struct {
-	Result ID `json:"result"`
-}
-
-// Sink7MergeOutput is the result of [Sink7Merge].
-type Sink7MergeOutput struct {
-	Result  []ID       `json:"result"`
-	Arg1    []ID       `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink7PackOutput is the result of [Sink7Pack].
-type Sink7PackOutput struct {
-	Result  Sink7PackIDMirror `json:"result"`
-	Arg2    []ID              `json:"arg2,omitzero"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// Sink7UnpackOutput is the result of [Sink7Unpack].
-type Sink7UnpackOutput struct {
-	Result  ID                `json:"result"`
-	Arg1    Sink7PackIDMirror `json:"arg1,omitzero"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// Sink7HeadIDMirror is the form in which exacttest.Head[exacttest.ID] is sent.
-type Sink7HeadIDMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.ID]"`
-	First ID       `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink7HeadIDMirror) CopyFrom(v *Head[ID]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink7HeadIDMirror) CopyTo(v *Head[ID]) error { return exact.FromMirror(v, m) }
-
-// Sink7PackIDMirror is the form in which exacttest.Pack[exacttest.ID] is sent.
-type Sink7PackIDMirror struct {
-	_    struct{}          `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.ID]"`
-	Head Sink7HeadIDMirror `json:"Head"`
-	Rest []ID              `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink7PackIDMirror) CopyFrom(v *Pack[ID]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink7PackIDMirror) CopyTo(v *Pack[ID]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[ID]) {
-	_ = (*struct{ First ID })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[ID]) {
-	_ = (*struct {
-		Head[ID] "json:\"-\" xml:\"-\""
-		Rest     []ID
-	})(runGoGenerate) // run "go generate"
 }

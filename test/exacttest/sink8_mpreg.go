@@ -13,27 +13,32 @@ import (
 )
 
 // Sink8Drain defines [Sink8.Drain] for call graphs and checks.
-const Sink8Drain mpreg.Def[func(ctx context.Context, values func(yield func(Sink8Struct48Mirror, error) bool)) (Sink8DrainOutput, error)] = "exacttest.Sink8.Drain"
+const Sink8Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[Model, error]) ([]Model, error)] = "Sink8.Drain"
 
 // Sink8Edit defines [Sink8.Edit] for call graphs and checks.
-const Sink8Edit mpreg.Def[func(ctx context.Context, seed uint64, value Sink8Struct48Mirror) (Sink8EditOutput, error)] = "exacttest.Sink8.Edit"
+const Sink8Edit mpreg.Def[func(ctx context.Context, seed uint64, value Model) (Model, error)] = "Sink8.Edit"
 
 // Sink8Merge defines [Sink8.Merge] for call graphs and checks.
-const Sink8Merge mpreg.Def[func(ctx context.Context, values []Sink8Struct48Mirror) (Sink8MergeOutput, error)] = "exacttest.Sink8.Merge"
+const Sink8Merge mpreg.Def[func(ctx context.Context, values []Model) ([]Model, error)] = "Sink8.Merge"
 
 // Sink8Pack defines [Sink8.Pack] for call graphs and checks.
-const Sink8Pack mpreg.Def[func(ctx context.Context, first Sink8Struct48Mirror, rest []Sink8Struct48Mirror) (Sink8PackOutput, error)] = "exacttest.Sink8.Pack"
+const Sink8Pack mpreg.Def[func(ctx context.Context, first Model, rest ...Model) (Pack[Model], error)] = "Sink8.Pack"
 
 // Sink8Unpack defines [Sink8.Unpack] for call graphs and checks.
-const Sink8Unpack mpreg.Def[func(ctx context.Context, pack Sink8PackStruct48Mirror) (Sink8UnpackOutput, error)] = "exacttest.Sink8.Unpack"
+const Sink8Unpack mpreg.Def[func(ctx context.Context, pack Pack[Model]) (Model, error)] = "Sink8.Unpack"
+
+var (
+	_Sink8_form = exact.NewForm(nil, nil)
+
+	_Sink8Drain  = exact.NewMethod(Sink8Drain, Sink8.Drain, _Sink8_form, "values-;result")
+	_Sink8Edit   = exact.NewMethod(Sink8Edit, Sink8.Edit, _Sink8_form, "seed,value*;result")
+	_Sink8Merge  = exact.NewMethod(Sink8Merge, Sink8.Merge, _Sink8_form, "values*;result")
+	_Sink8Pack   = exact.NewMethod(Sink8Pack, Sink8.Pack, _Sink8_form, "first*,rest*;result")
+	_Sink8Unpack = exact.NewMethod(Sink8Unpack, Sink8.Unpack, _Sink8_form, "pack*;result")
+)
 
 func init() {
-	exact.Declare(Sink8Drain, Sink8Client.Drain)
-	exact.DeclareItem[Struct48]()
-	exact.Declare(Sink8Edit, Sink8Client.Edit)
-	exact.Declare(Sink8Merge, Sink8Client.Merge)
-	exact.Declare(Sink8Pack, Sink8Client.Pack)
-	exact.Declare(Sink8Unpack, Sink8Client.Unpack)
+	exact.DeclareItem[Model]()
 }
 
 // RegisterSink8 registers the methods of impl with the given locs. For options, use [Sink8Registrar].
@@ -59,167 +64,47 @@ func (r Sink8Registrar) Register(server *mpreg.Server, impl Sink8, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink8Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink8Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink8Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink8Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink8Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink8Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink8Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink8Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink8Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink8Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink8Client implements [Sink8] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink8Client []mpreg.CallOption
 
 var _ Sink8 = Sink8Client{}
 
 // Drain calls [Sink8Drain].
-func (c Sink8Client) Drain(ctx context.Context, values iter.Seq2[Struct48, error]) (result []Struct48, err error) {
-	err = exact.Call(ctx, Sink8Drain, c, []any{&values}, &result)
+func (c Sink8Client) Drain(ctx context.Context, values iter.Seq2[Model, error]) (result []Model, err error) {
+	err = _Sink8Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink8Edit].
-func (c Sink8Client) Edit(ctx context.Context, seed uint64, value Struct48) (result Struct48, err error) {
-	err = exact.Call(ctx, Sink8Edit, c, []any{&seed, &value}, &result)
+func (c Sink8Client) Edit(ctx context.Context, seed uint64, value Model) (result Model, err error) {
+	err = _Sink8Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink8Merge].
-func (c Sink8Client) Merge(ctx context.Context, values []Struct48) (result []Struct48, err error) {
-	err = exact.Call(ctx, Sink8Merge, c, []any{&values}, &result)
+func (c Sink8Client) Merge(ctx context.Context, values []Model) (result []Model, err error) {
+	err = _Sink8Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink8Pack].
-func (c Sink8Client) Pack(ctx context.Context, first Struct48, rest ...Struct48) (result Pack[Struct48], err error) {
-	err = exact.Call(ctx, Sink8Pack, c, []any{&first, &rest}, &result)
+func (c Sink8Client) Pack(ctx context.Context, first Model, rest ...Model) (result Pack[Model], err error) {
+	err = _Sink8Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink8Unpack].
-func (c Sink8Client) Unpack(ctx context.Context, pack Pack[Struct48]) (result Struct48, err error) {
-	err = exact.Call(ctx, Sink8Unpack, c, []any{&pack}, &result)
+func (c Sink8Client) Unpack(ctx context.Context, pack Pack[Model]) (result Model, err error) {
+	err = _Sink8Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink8DrainOutput is the result of [Sink8Drain].
-type Sink8DrainOutput struct {
-	Result []Sink8Struct48Mirror `json:"result"`
-}
-
-// Sink8EditOutput is the result of [Sink8Edit].
-type Sink8EditOutput struct {
-	Result  Sink8Struct48Mirror `json:"result"`
-	Arg2    Sink8Struct48Mirror `json:"arg2,omitzero"`
-	Changed [][]string          `json:"changed,omitzero"`
-}
-
-// Sink8MergeOutput is the result of [Sink8Merge].
-type Sink8MergeOutput struct {
-	Result  []Sink8Struct48Mirror `json:"result"`
-	Arg1    []Sink8Struct48Mirror `json:"arg1,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink8PackOutput is the result of [Sink8Pack].
-type Sink8PackOutput struct {
-	Result  Sink8PackStruct48Mirror `json:"result"`
-	Arg1    Sink8Struct48Mirror     `json:"arg1,omitzero"`
-	Arg2    []Sink8Struct48Mirror   `json:"arg2,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink8UnpackOutput is the result of [Sink8Unpack].
-type Sink8UnpackOutput struct {
-	Result  Sink8Struct48Mirror     `json:"result"`
-	Arg1    Sink8PackStruct48Mirror `json:"arg1,omitzero"`
-	Changed [][]string              `json:"changed,omitzero"`
-}
-
-// Sink8BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Sink8BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink8BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink8BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Sink8HeadStruct48Mirror is the form in which exacttest.Head[exacttest.Struct48] is sent.
-type Sink8HeadStruct48Mirror struct {
-	_     struct{}            `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Struct48]"`
-	First Sink8Struct48Mirror `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink8HeadStruct48Mirror) CopyFrom(v *Head[Struct48]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink8HeadStruct48Mirror) CopyTo(v *Head[Struct48]) error { return exact.FromMirror(v, m) }
-
-// Sink8PackStruct48Mirror is the form in which exacttest.Pack[exacttest.Struct48] is sent.
-type Sink8PackStruct48Mirror struct {
-	_    struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[github.com/mpreg/mpreg/test/exacttest.Struct48]"`
-	Head Sink8HeadStruct48Mirror `json:"Head"`
-	Rest []Sink8Struct48Mirror   `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink8PackStruct48Mirror) CopyFrom(v *Pack[Struct48]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink8PackStruct48Mirror) CopyTo(v *Pack[Struct48]) error { return exact.FromMirror(v, m) }
-
-// Sink8Struct48Mirror is the form in which exacttest.Struct48 is sent.
-type Sink8Struct48Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct48"`
-	F0 *struct {
-		Value *struct {
-			Value map[string]Sink8BoxSecretMirror "json:\"value\""
-		} "json:\"value\""
-	} `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink8Struct48Mirror) CopyFrom(v *Struct48) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink8Struct48Mirror) CopyTo(v *Struct48) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Struct48]) {
-	_ = (*struct{ First Struct48 })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named49) {
-	_ = (*map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[Struct48]) {
-	_ = (*struct {
-		Head[Struct48] "json:\"-\" xml:\"-\""
-		Rest           []Struct48
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct48) {
-	_ = (*struct{ F0 **Named49 })(runGoGenerate) // run "go generate"
 }

@@ -13,27 +13,32 @@ import (
 )
 
 // Sink9Drain defines [Sink9.Drain] for call graphs and checks.
-const Sink9Drain mpreg.Def[func(ctx context.Context, values func(yield func([2][]*int, error) bool)) (Sink9DrainOutput, error)] = "exacttest.Sink9.Drain"
+const Sink9Drain mpreg.Def[func(ctx context.Context, values iter.Seq2[IP, error]) ([]IP, error)] = "Sink9.Drain"
 
 // Sink9Edit defines [Sink9.Edit] for call graphs and checks.
-const Sink9Edit mpreg.Def[func(ctx context.Context, seed uint64, value [2][]*int) (Sink9EditOutput, error)] = "exacttest.Sink9.Edit"
+const Sink9Edit mpreg.Def[func(ctx context.Context, seed uint64, value IP) (IP, error)] = "Sink9.Edit"
 
 // Sink9Merge defines [Sink9.Merge] for call graphs and checks.
-const Sink9Merge mpreg.Def[func(ctx context.Context, values [][2][]*int) (Sink9MergeOutput, error)] = "exacttest.Sink9.Merge"
+const Sink9Merge mpreg.Def[func(ctx context.Context, values []IP) ([]IP, error)] = "Sink9.Merge"
 
 // Sink9Pack defines [Sink9.Pack] for call graphs and checks.
-const Sink9Pack mpreg.Def[func(ctx context.Context, first [2][]*int, rest [][2][]*int) (Sink9PackOutput, error)] = "exacttest.Sink9.Pack"
+const Sink9Pack mpreg.Def[func(ctx context.Context, first IP, rest ...IP) (Pack[IP], error)] = "Sink9.Pack"
 
 // Sink9Unpack defines [Sink9.Unpack] for call graphs and checks.
-const Sink9Unpack mpreg.Def[func(ctx context.Context, pack Sink9Pack2LevelMirror) (Sink9UnpackOutput, error)] = "exacttest.Sink9.Unpack"
+const Sink9Unpack mpreg.Def[func(ctx context.Context, pack Pack[IP]) (IP, error)] = "Sink9.Unpack"
+
+var (
+	_Sink9_form = exact.NewForm(nil, nil)
+
+	_Sink9Drain  = exact.NewMethod(Sink9Drain, Sink9.Drain, _Sink9_form, "values-;result")
+	_Sink9Edit   = exact.NewMethod(Sink9Edit, Sink9.Edit, _Sink9_form, "seed,value+;result")
+	_Sink9Merge  = exact.NewMethod(Sink9Merge, Sink9.Merge, _Sink9_form, "values+;result")
+	_Sink9Pack   = exact.NewMethod(Sink9Pack, Sink9.Pack, _Sink9_form, "first+,rest+;result")
+	_Sink9Unpack = exact.NewMethod(Sink9Unpack, Sink9.Unpack, _Sink9_form, "pack+;result")
+)
 
 func init() {
-	exact.Declare(Sink9Drain, Sink9Client.Drain)
-	exact.DeclareItem[[2][]*Level]()
-	exact.Declare(Sink9Edit, Sink9Client.Edit)
-	exact.Declare(Sink9Merge, Sink9Client.Merge)
-	exact.Declare(Sink9Pack, Sink9Client.Pack)
-	exact.Declare(Sink9Unpack, Sink9Client.Unpack)
+	exact.DeclareItem[IP]()
 }
 
 // RegisterSink9 registers the methods of impl with the given locs. For options, use [Sink9Registrar].
@@ -59,124 +64,47 @@ func (r Sink9Registrar) Register(server *mpreg.Server, impl Sink9, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Sink9Drain, server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
-		exact.Register(Sink9Edit, server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
-		exact.Register(Sink9Merge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
-		exact.Register(Sink9Pack, server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
-		exact.Register(Sink9Unpack, server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
+		_Sink9Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),
+		_Sink9Edit.Register(server, impl.Edit, locs, options(r.EditOptions, mpreg.Params("seed", "value"))...),
+		_Sink9Merge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("values"))...),
+		_Sink9Pack.Register(server, impl.Pack, locs, options(r.PackOptions, mpreg.Params("first", "rest"))...),
+		_Sink9Unpack.Register(server, impl.Unpack, locs, options(r.UnpackOptions, mpreg.Params("pack"))...),
 	)
 }
 
 // Sink9Client implements [Sink9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Sink9Client []mpreg.CallOption
 
 var _ Sink9 = Sink9Client{}
 
 // Drain calls [Sink9Drain].
-func (c Sink9Client) Drain(ctx context.Context, values iter.Seq2[[2][]*Level, error]) (result [][2][]*Level, err error) {
-	err = exact.Call(ctx, Sink9Drain, c, []any{&values}, &result)
+func (c Sink9Client) Drain(ctx context.Context, values iter.Seq2[IP, error]) (result []IP, err error) {
+	err = _Sink9Drain.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Edit calls [Sink9Edit].
-func (c Sink9Client) Edit(ctx context.Context, seed uint64, value [2][]*Level) (result [2][]*Level, err error) {
-	err = exact.Call(ctx, Sink9Edit, c, []any{&seed, &value}, &result)
+func (c Sink9Client) Edit(ctx context.Context, seed uint64, value IP) (result IP, err error) {
+	err = _Sink9Edit.Call(ctx, c, []any{&seed, &value}, &result)
 	return result, err
 }
 
 // Merge calls [Sink9Merge].
-func (c Sink9Client) Merge(ctx context.Context, values [][2][]*Level) (result [][2][]*Level, err error) {
-	err = exact.Call(ctx, Sink9Merge, c, []any{&values}, &result)
+func (c Sink9Client) Merge(ctx context.Context, values []IP) (result []IP, err error) {
+	err = _Sink9Merge.Call(ctx, c, []any{&values}, &result)
 	return result, err
 }
 
 // Pack calls [Sink9Pack].
-func (c Sink9Client) Pack(ctx context.Context, first [2][]*Level, rest ...[2][]*Level) (result Pack[[2][]*Level], err error) {
-	err = exact.Call(ctx, Sink9Pack, c, []any{&first, &rest}, &result)
+func (c Sink9Client) Pack(ctx context.Context, first IP, rest ...IP) (result Pack[IP], err error) {
+	err = _Sink9Pack.Call(ctx, c, []any{&first, &rest}, &result)
 	return result, err
 }
 
 // Unpack calls [Sink9Unpack].
-func (c Sink9Client) Unpack(ctx context.Context, pack Pack[[2][]*Level]) (result [2][]*Level, err error) {
-	err = exact.Call(ctx, Sink9Unpack, c, []any{&pack}, &result)
+func (c Sink9Client) Unpack(ctx context.Context, pack Pack[IP]) (result IP, err error) {
+	err = _Sink9Unpack.Call(ctx, c, []any{&pack}, &result)
 	return result, err
-}
-
-// Sink9DrainOutput is the result of [Sink9Drain].
-type Sink9DrainOutput struct {
-	Result [][2][]*int `json:"result"`
-}
-
-// Sink9EditOutput is the result of [Sink9Edit].
-type Sink9EditOutput struct {
-	Result  [2][]*int  `json:"result"`
-	Arg2    [2][]*int  `json:"arg2,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// Sink9MergeOutput is the result of [Sink9Merge].
-type Sink9MergeOutput struct {
-	Result  [][2][]*int `json:"result"`
-	Arg1    [][2][]*int `json:"arg1,omitzero"`
-	Changed [][]string  `json:"changed,omitzero"`
-}
-
-// Sink9PackOutput is the result of [Sink9Pack].
-type Sink9PackOutput struct {
-	Result  Sink9Pack2LevelMirror `json:"result"`
-	Arg1    [2][]*int             `json:"arg1,omitzero"`
-	Arg2    [][2][]*int           `json:"arg2,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink9UnpackOutput is the result of [Sink9Unpack].
-type Sink9UnpackOutput struct {
-	Result  [2][]*int             `json:"result"`
-	Arg1    Sink9Pack2LevelMirror `json:"arg1,omitzero"`
-	Changed [][]string            `json:"changed,omitzero"`
-}
-
-// Sink9Head2LevelMirror is the form in which exacttest.Head[[2][]*exacttest.Level] is sent.
-type Sink9Head2LevelMirror struct {
-	_     struct{}  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[[2][]*github.com/mpreg/mpreg/test/exacttest.Level]"`
-	First [2][]*int `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink9Head2LevelMirror) CopyFrom(v *Head[[2][]*Level]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink9Head2LevelMirror) CopyTo(v *Head[[2][]*Level]) error { return exact.FromMirror(v, m) }
-
-// Sink9Pack2LevelMirror is the form in which exacttest.Pack[[2][]*exacttest.Level] is sent.
-type Sink9Pack2LevelMirror struct {
-	_    struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Pack[[2][]*github.com/mpreg/mpreg/test/exacttest.Level]"`
-	Head Sink9Head2LevelMirror `json:"Head"`
-	Rest [][2][]*int           `json:"rest,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Sink9Pack2LevelMirror) CopyFrom(v *Pack[[2][]*Level]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Sink9Pack2LevelMirror) CopyTo(v *Pack[[2][]*Level]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[[2][]*Level]) {
-	_ = (*struct{ First [2][]*Level })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pack[[2][]*Level]) {
-	_ = (*struct {
-		Head[[2][]*Level] "json:\"-\" xml:\"-\""
-		Rest              [][2][]*Level
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,18 +13,23 @@ import (
 )
 
 // Source0List defines [Source0.List] for call graphs and checks.
-const Source0List mpreg.Def[func(ctx context.Context, seed uint64) (Source0ListOutput, error)] = "exacttest.Source0.List"
+const Source0List mpreg.Def[func(ctx context.Context, seed uint64) ([]Level, error)] = "Source0.List"
 
 // Source0Make defines [Source0.Make] for call graphs and checks.
-const Source0Make mpreg.Def[func(ctx context.Context, seed uint64) (Source0MakeOutput, error)] = "exacttest.Source0.Make"
+const Source0Make mpreg.Def[func(ctx context.Context, seed uint64) (Level, error)] = "Source0.Make"
 
 // Source0Watch defines [Source0.Watch] for call graphs and checks.
-const Source0Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(int, error) bool)] = "exacttest.Source0.Watch"
+const Source0Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Level, error]] = "Source0.Watch"
+
+var (
+	_Source0_form = exact.NewForm([]string{"exacttest.Level"}, nil)
+
+	_Source0List  = exact.NewMethod(Source0List, Source0.List, _Source0_form, "seed;result")
+	_Source0Make  = exact.NewMethod(Source0Make, Source0.Make, _Source0_form, "seed;result")
+	_Source0Watch = exact.NewMethod(Source0Watch, Source0.Watch, _Source0_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source0List, Source0Client.List)
-	exact.Declare(Source0Make, Source0Client.Make)
-	exact.Declare(Source0Watch, Source0Client.Watch)
 	exact.DeclareItem[Level]()
 }
 
@@ -49,48 +54,33 @@ func (r Source0Registrar) Register(server *mpreg.Server, impl Source0, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source0List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source0Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source0Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source0List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source0Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source0Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source0Client implements [Source0] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source0Client []mpreg.CallOption
 
 var _ Source0 = Source0Client{}
 
 // List calls [Source0List].
 func (c Source0Client) List(ctx context.Context, seed uint64) (result []Level, err error) {
-	err = exact.Call(ctx, Source0List, c, []any{&seed}, &result)
+	err = _Source0List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source0Make].
 func (c Source0Client) Make(ctx context.Context, seed uint64) (result Level, err error) {
-	err = exact.Call(ctx, Source0Make, c, []any{&seed}, &result)
+	err = _Source0Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source0Watch].
 func (c Source0Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Level, error]) {
-	_ = exact.Call(ctx, Source0Watch, c, []any{&seed}, &result)
+	_ = _Source0Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source0ListOutput is the result of [Source0List].
-type Source0ListOutput struct {
-	Result []int `json:"result"`
-}
-
-// Source0MakeOutput is the result of [Source0Make].
-type Source0MakeOutput struct {
-	Result int `json:"result"`
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source10List defines [Source10.List] for call graphs and checks.
-const Source10List mpreg.Def[func(ctx context.Context, seed uint64) (Source10ListOutput, error)] = "exacttest.Source10.List"
+const Source10List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct20, error)] = "Source10.List"
 
 // Source10Make defines [Source10.Make] for call graphs and checks.
-const Source10Make mpreg.Def[func(ctx context.Context, seed uint64) (Source10MakeOutput, error)] = "exacttest.Source10.Make"
+const Source10Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct20, error)] = "Source10.Make"
 
 // Source10Watch defines [Source10.Watch] for call graphs and checks.
-const Source10Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source10Struct82Mirror, error) bool)] = "exacttest.Source10.Watch"
+const Source10Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct20, error]] = "Source10.Watch"
+
+var (
+	_Source10_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Shadowing.Record.ID"}, nil)
+
+	_Source10List  = exact.NewMethod(Source10List, Source10.List, _Source10_form, "seed;result")
+	_Source10Make  = exact.NewMethod(Source10Make, Source10.Make, _Source10_form, "seed;result")
+	_Source10Watch = exact.NewMethod(Source10Watch, Source10.Watch, _Source10_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source10List, Source10Client.List)
-	exact.Declare(Source10Make, Source10Client.Make)
-	exact.Declare(Source10Watch, Source10Client.Watch)
-	exact.DeclareItem[Struct82]()
+	exact.DeclareItem[Struct20]()
 }
 
 // RegisterSource10 registers the methods of impl with the given locs. For options, use [Source10Registrar].
@@ -49,109 +54,33 @@ func (r Source10Registrar) Register(server *mpreg.Server, impl Source10, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source10List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source10Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source10Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source10List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source10Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source10Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source10Client implements [Source10] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source10Client []mpreg.CallOption
 
 var _ Source10 = Source10Client{}
 
 // List calls [Source10List].
-func (c Source10Client) List(ctx context.Context, seed uint64) (result []Struct82, err error) {
-	err = exact.Call(ctx, Source10List, c, []any{&seed}, &result)
+func (c Source10Client) List(ctx context.Context, seed uint64) (result []Struct20, err error) {
+	err = _Source10List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source10Make].
-func (c Source10Client) Make(ctx context.Context, seed uint64) (result Struct82, err error) {
-	err = exact.Call(ctx, Source10Make, c, []any{&seed}, &result)
+func (c Source10Client) Make(ctx context.Context, seed uint64) (result Struct20, err error) {
+	err = _Source10Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source10Watch].
-func (c Source10Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct82, error]) {
-	_ = exact.Call(ctx, Source10Watch, c, []any{&seed}, &result)
+func (c Source10Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct20, error]) {
+	_ = _Source10Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source10ListOutput is the result of [Source10List].
-type Source10ListOutput struct {
-	Result []Source10Struct82Mirror `json:"result"`
-}
-
-// Source10MakeOutput is the result of [Source10Make].
-type Source10MakeOutput struct {
-	Result Source10Struct82Mirror `json:"result"`
-}
-
-// Source10Struct82Mirror is the form in which exacttest.Struct82 is sent.
-type Source10Struct82Mirror struct {
-	_  struct{}                                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct82"`
-	F0 map[string]any                           `json:"F0"`
-	F1 Time                                     `json:"F1"`
-	F2 map[ID]map[string]Source10Struct83Mirror `json:"F2,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source10Struct82Mirror) CopyFrom(v *Struct82) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source10Struct82Mirror) CopyTo(v *Struct82) error { return exact.FromMirror(v, m) }
-
-// Source10Struct83Mirror is the form in which exacttest.Struct83 is sent.
-type Source10Struct83Mirror struct {
-	_  struct{}                      `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct83"`
-	F0 float64                       `json:"f1"`
-	F1 map[string]Source10TreeMirror `json:"F1"`
-	F2 *Source10Struct83Mirror       `json:"F2"`
-	F3 *Source10Struct83Mirror       `json:"F3,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source10Struct83Mirror) CopyFrom(v *Struct83) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source10Struct83Mirror) CopyTo(v *Struct83) error { return exact.FromMirror(v, m) }
-
-// Source10TreeMirror is the form in which exacttest.Tree is sent.
-type Source10TreeMirror map[string]Source10TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named84) {
-	_ = (*map[ID]map[Secret]Struct83)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct82) {
-	_ = (*struct {
-		F0 map[string]any
-		F1 Time
-		F2 Named84
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct83) {
-	_ = (*struct {
-		F0 float64
-		F1 Tree
-		F2 *Struct83
-		F3 *Struct83
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
 }

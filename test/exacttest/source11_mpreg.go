@@ -13,19 +13,24 @@ import (
 )
 
 // Source11List defines [Source11.List] for call graphs and checks.
-const Source11List mpreg.Def[func(ctx context.Context, seed uint64) (Source11ListOutput, error)] = "exacttest.Source11.List"
+const Source11List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct75, error)] = "Source11.List"
 
 // Source11Make defines [Source11.Make] for call graphs and checks.
-const Source11Make mpreg.Def[func(ctx context.Context, seed uint64) (Source11MakeOutput, error)] = "exacttest.Source11.Make"
+const Source11Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct75, error)] = "Source11.Make"
 
 // Source11Watch defines [Source11.Watch] for call graphs and checks.
-const Source11Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(float64, error) bool)] = "exacttest.Source11.Watch"
+const Source11Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct75, error]] = "Source11.Watch"
+
+var (
+	_Source11_form = exact.NewForm([]string{"exacttest.Secret", "exacttest.Struct75"}, nil)
+
+	_Source11List  = exact.NewMethod(Source11List, Source11.List, _Source11_form, "seed;result")
+	_Source11Make  = exact.NewMethod(Source11Make, Source11.Make, _Source11_form, "seed;result")
+	_Source11Watch = exact.NewMethod(Source11Watch, Source11.Watch, _Source11_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source11List, Source11Client.List)
-	exact.Declare(Source11Make, Source11Client.Make)
-	exact.Declare(Source11Watch, Source11Client.Watch)
-	exact.DeclareItem[float64]()
+	exact.DeclareItem[Struct75]()
 }
 
 // RegisterSource11 registers the methods of impl with the given locs. For options, use [Source11Registrar].
@@ -49,43 +54,33 @@ func (r Source11Registrar) Register(server *mpreg.Server, impl Source11, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source11List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source11Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source11Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source11List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source11Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source11Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source11Client implements [Source11] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source11Client []mpreg.CallOption
 
 var _ Source11 = Source11Client{}
 
 // List calls [Source11List].
-func (c Source11Client) List(ctx context.Context, seed uint64) (result []float64, err error) {
-	err = exact.Call(ctx, Source11List, c, []any{&seed}, &result)
+func (c Source11Client) List(ctx context.Context, seed uint64) (result []Struct75, err error) {
+	err = _Source11List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source11Make].
-func (c Source11Client) Make(ctx context.Context, seed uint64) (result float64, err error) {
-	err = exact.Call(ctx, Source11Make, c, []any{&seed}, &result)
+func (c Source11Client) Make(ctx context.Context, seed uint64) (result Struct75, err error) {
+	err = _Source11Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source11Watch].
-func (c Source11Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[float64, error]) {
-	_ = exact.Call(ctx, Source11Watch, c, []any{&seed}, &result)
+func (c Source11Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct75, error]) {
+	_ = _Source11Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source11ListOutput is the result of [Source11List].
-type Source11ListOutput struct {
-	Result []float64 `json:"result"`
-}
-
-// Source11MakeOutput is the result of [Source11Make].
-type Source11MakeOutput struct {
-	Result float64 `json:"result"`
 }

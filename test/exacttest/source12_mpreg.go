@@ -13,19 +13,24 @@ import (
 )
 
 // Source12List defines [Source12.List] for call graphs and checks.
-const Source12List mpreg.Def[func(ctx context.Context, seed uint64) (Source12ListOutput, error)] = "exacttest.Source12.List"
+const Source12List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct107, error)] = "Source12.List"
 
 // Source12Make defines [Source12.Make] for call graphs and checks.
-const Source12Make mpreg.Def[func(ctx context.Context, seed uint64) (Source12MakeOutput, error)] = "exacttest.Source12.Make"
+const Source12Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct107, error)] = "Source12.Make"
 
 // Source12Watch defines [Source12.Watch] for call graphs and checks.
-const Source12Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source12Struct117Mirror, error) bool)] = "exacttest.Source12.Watch"
+const Source12Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct107, error]] = "Source12.Watch"
+
+var (
+	_Source12_form = exact.NewForm(nil, nil)
+
+	_Source12List  = exact.NewMethod(Source12List, Source12.List, _Source12_form, "seed;result")
+	_Source12Make  = exact.NewMethod(Source12Make, Source12.Make, _Source12_form, "seed;result")
+	_Source12Watch = exact.NewMethod(Source12Watch, Source12.Watch, _Source12_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source12List, Source12Client.List)
-	exact.Declare(Source12Make, Source12Client.Make)
-	exact.Declare(Source12Watch, Source12Client.Watch)
-	exact.DeclareItem[Struct117]()
+	exact.DeclareItem[Struct107]()
 }
 
 // RegisterSource12 registers the methods of impl with the given locs. For options, use [Source12Registrar].
@@ -49,93 +54,33 @@ func (r Source12Registrar) Register(server *mpreg.Server, impl Source12, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source12List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source12Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source12Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source12List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source12Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source12Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source12Client implements [Source12] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source12Client []mpreg.CallOption
 
 var _ Source12 = Source12Client{}
 
 // List calls [Source12List].
-func (c Source12Client) List(ctx context.Context, seed uint64) (result []Struct117, err error) {
-	err = exact.Call(ctx, Source12List, c, []any{&seed}, &result)
+func (c Source12Client) List(ctx context.Context, seed uint64) (result []Struct107, err error) {
+	err = _Source12List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source12Make].
-func (c Source12Client) Make(ctx context.Context, seed uint64) (result Struct117, err error) {
-	err = exact.Call(ctx, Source12Make, c, []any{&seed}, &result)
+func (c Source12Client) Make(ctx context.Context, seed uint64) (result Struct107, err error) {
+	err = _Source12Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source12Watch].
-func (c Source12Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct117, error]) {
-	_ = exact.Call(ctx, Source12Watch, c, []any{&seed}, &result)
+func (c Source12Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct107, error]) {
+	_ = _Source12Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source12ListOutput is the result of [Source12List].
-type Source12ListOutput struct {
-	Result []Source12Struct117Mirror `json:"result"`
-}
-
-// Source12MakeOutput is the result of [Source12Make].
-type Source12MakeOutput struct {
-	Result Source12Struct117Mirror `json:"result"`
-}
-
-// Source12Struct117Mirror is the form in which exacttest.Struct117 is sent.
-type Source12Struct117Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct117"`
-	F0 []byte                  `json:"F0"`
-	F1 float64                 `json:"F1,omitzero"`
-	F2 Source12Struct118Mirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source12Struct117Mirror) CopyFrom(v *Struct117) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source12Struct117Mirror) CopyTo(v *Struct117) error { return exact.FromMirror(v, m) }
-
-// Source12Struct118Mirror is the form in which exacttest.Struct118 is sent.
-type Source12Struct118Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct118"`
-	F1 []Duration               `json:"f1"`
-	F2 *Source12Struct118Mirror `json:"F2,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source12Struct118Mirror) CopyFrom(v *Struct118) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source12Struct118Mirror) CopyTo(v *Struct118) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct117) {
-	_ = (*struct {
-		F0 SecretBytes
-		F1 float64
-		F2 Struct118
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct118) {
-	_ = (*struct {
-		lock0 Mutex
-		F1    []Duration
-		F2    *Struct118
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source13List defines [Source13.List] for call graphs and checks.
-const Source13List mpreg.Def[func(ctx context.Context, seed uint64) (Source13ListOutput, error)] = "exacttest.Source13.List"
+const Source13List mpreg.Def[func(ctx context.Context, seed uint64) ([]IP, error)] = "Source13.List"
 
 // Source13Make defines [Source13.Make] for call graphs and checks.
-const Source13Make mpreg.Def[func(ctx context.Context, seed uint64) (Source13MakeOutput, error)] = "exacttest.Source13.Make"
+const Source13Make mpreg.Def[func(ctx context.Context, seed uint64) (IP, error)] = "Source13.Make"
 
 // Source13Watch defines [Source13.Watch] for call graphs and checks.
-const Source13Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source13Struct127Mirror, error) bool)] = "exacttest.Source13.Watch"
+const Source13Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[IP, error]] = "Source13.Watch"
+
+var (
+	_Source13_form = exact.NewForm(nil, nil)
+
+	_Source13List  = exact.NewMethod(Source13List, Source13.List, _Source13_form, "seed;result")
+	_Source13Make  = exact.NewMethod(Source13Make, Source13.Make, _Source13_form, "seed;result")
+	_Source13Watch = exact.NewMethod(Source13Watch, Source13.Watch, _Source13_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source13List, Source13Client.List)
-	exact.Declare(Source13Make, Source13Client.Make)
-	exact.Declare(Source13Watch, Source13Client.Watch)
-	exact.DeclareItem[Struct127]()
+	exact.DeclareItem[IP]()
 }
 
 // RegisterSource13 registers the methods of impl with the given locs. For options, use [Source13Registrar].
@@ -49,60 +54,33 @@ func (r Source13Registrar) Register(server *mpreg.Server, impl Source13, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source13List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source13Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source13Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source13List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source13Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source13Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source13Client implements [Source13] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source13Client []mpreg.CallOption
 
 var _ Source13 = Source13Client{}
 
 // List calls [Source13List].
-func (c Source13Client) List(ctx context.Context, seed uint64) (result []Struct127, err error) {
-	err = exact.Call(ctx, Source13List, c, []any{&seed}, &result)
+func (c Source13Client) List(ctx context.Context, seed uint64) (result []IP, err error) {
+	err = _Source13List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source13Make].
-func (c Source13Client) Make(ctx context.Context, seed uint64) (result Struct127, err error) {
-	err = exact.Call(ctx, Source13Make, c, []any{&seed}, &result)
+func (c Source13Client) Make(ctx context.Context, seed uint64) (result IP, err error) {
+	err = _Source13Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source13Watch].
-func (c Source13Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct127, error]) {
-	_ = exact.Call(ctx, Source13Watch, c, []any{&seed}, &result)
+func (c Source13Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[IP, error]) {
+	_ = _Source13Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source13ListOutput is the result of [Source13List].
-type Source13ListOutput struct {
-	Result []Source13Struct127Mirror `json:"result"`
-}
-
-// Source13MakeOutput is the result of [Source13Make].
-type Source13MakeOutput struct {
-	Result Source13Struct127Mirror `json:"result"`
-}
-
-// Source13Struct127Mirror is the form in which exacttest.Struct127 is sent.
-type Source13Struct127Mirror struct {
-	_  struct{}  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct127"`
-	F0 [2][]byte `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source13Struct127Mirror) CopyFrom(v *Struct127) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source13Struct127Mirror) CopyTo(v *Struct127) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct127) {
-	_ = (*struct{ F0 [2]URL })(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source14List defines [Source14.List] for call graphs and checks.
-const Source14List mpreg.Def[func(ctx context.Context, seed uint64) (Source14ListOutput, error)] = "exacttest.Source14.List"
+const Source14List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct171, error)] = "Source14.List"
 
 // Source14Make defines [Source14.Make] for call graphs and checks.
-const Source14Make mpreg.Def[func(ctx context.Context, seed uint64) (Source14MakeOutput, error)] = "exacttest.Source14.Make"
+const Source14Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct171, error)] = "Source14.Make"
 
 // Source14Watch defines [Source14.Watch] for call graphs and checks.
-const Source14Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source14Struct147Mirror, error) bool)] = "exacttest.Source14.Watch"
+const Source14Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct171, error]] = "Source14.Watch"
+
+var (
+	_Source14_form = exact.NewForm(nil, nil)
+
+	_Source14List  = exact.NewMethod(Source14List, Source14.List, _Source14_form, "seed;result")
+	_Source14Make  = exact.NewMethod(Source14Make, Source14.Make, _Source14_form, "seed;result")
+	_Source14Watch = exact.NewMethod(Source14Watch, Source14.Watch, _Source14_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source14List, Source14Client.List)
-	exact.Declare(Source14Make, Source14Client.Make)
-	exact.Declare(Source14Watch, Source14Client.Watch)
-	exact.DeclareItem[Struct147]()
+	exact.DeclareItem[Struct171]()
 }
 
 // RegisterSource14 registers the methods of impl with the given locs. For options, use [Source14Registrar].
@@ -49,71 +54,33 @@ func (r Source14Registrar) Register(server *mpreg.Server, impl Source14, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source14List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source14Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source14Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source14List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source14Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source14Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source14Client implements [Source14] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source14Client []mpreg.CallOption
 
 var _ Source14 = Source14Client{}
 
 // List calls [Source14List].
-func (c Source14Client) List(ctx context.Context, seed uint64) (result []Struct147, err error) {
-	err = exact.Call(ctx, Source14List, c, []any{&seed}, &result)
+func (c Source14Client) List(ctx context.Context, seed uint64) (result []Struct171, err error) {
+	err = _Source14List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source14Make].
-func (c Source14Client) Make(ctx context.Context, seed uint64) (result Struct147, err error) {
-	err = exact.Call(ctx, Source14Make, c, []any{&seed}, &result)
+func (c Source14Client) Make(ctx context.Context, seed uint64) (result Struct171, err error) {
+	err = _Source14Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source14Watch].
-func (c Source14Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct147, error]) {
-	_ = exact.Call(ctx, Source14Watch, c, []any{&seed}, &result)
+func (c Source14Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct171, error]) {
+	_ = _Source14Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source14ListOutput is the result of [Source14List].
-type Source14ListOutput struct {
-	Result []Source14Struct147Mirror `json:"result"`
-}
-
-// Source14MakeOutput is the result of [Source14Make].
-type Source14MakeOutput struct {
-	Result Source14Struct147Mirror `json:"result"`
-}
-
-// Source14Struct147Mirror is the form in which exacttest.Struct147 is sent.
-type Source14Struct147Mirror struct {
-	_  struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct147"`
-	F0 *Source14Struct147Mirror `json:"F0"`
-	F1 *Source14Struct147Mirror `json:"F1"`
-	F2 string                   `json:"F2,string"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source14Struct147Mirror) CopyFrom(v *Struct147) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source14Struct147Mirror) CopyTo(v *Struct147) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct147) {
-	_ = (*struct {
-		F0 *Struct147
-		F1 *Struct147
-		F2 Secret
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source15List defines [Source15.List] for call graphs and checks.
-const Source15List mpreg.Def[func(ctx context.Context, seed uint64) (Source15ListOutput, error)] = "exacttest.Source15.List"
+const Source15List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct190, error)] = "Source15.List"
 
 // Source15Make defines [Source15.Make] for call graphs and checks.
-const Source15Make mpreg.Def[func(ctx context.Context, seed uint64) (Source15MakeOutput, error)] = "exacttest.Source15.Make"
+const Source15Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct190, error)] = "Source15.Make"
 
 // Source15Watch defines [Source15.Watch] for call graphs and checks.
-const Source15Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source15Struct159Mirror, error) bool)] = "exacttest.Source15.Watch"
+const Source15Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct190, error]] = "Source15.Watch"
+
+var (
+	_Source15_form = exact.NewForm([]string{"exacttest.Level", "exacttest.SecretBytes", "exacttest.Struct190.F0"}, nil)
+
+	_Source15List  = exact.NewMethod(Source15List, Source15.List, _Source15_form, "seed;result")
+	_Source15Make  = exact.NewMethod(Source15Make, Source15.Make, _Source15_form, "seed;result")
+	_Source15Watch = exact.NewMethod(Source15Watch, Source15.Watch, _Source15_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source15List, Source15Client.List)
-	exact.Declare(Source15Make, Source15Client.Make)
-	exact.Declare(Source15Watch, Source15Client.Watch)
-	exact.DeclareItem[Struct159]()
+	exact.DeclareItem[Struct190]()
 }
 
 // RegisterSource15 registers the methods of impl with the given locs. For options, use [Source15Registrar].
@@ -49,185 +54,33 @@ func (r Source15Registrar) Register(server *mpreg.Server, impl Source15, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source15List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source15Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source15Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source15List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source15Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source15Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source15Client implements [Source15] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source15Client []mpreg.CallOption
 
 var _ Source15 = Source15Client{}
 
 // List calls [Source15List].
-func (c Source15Client) List(ctx context.Context, seed uint64) (result []Struct159, err error) {
-	err = exact.Call(ctx, Source15List, c, []any{&seed}, &result)
+func (c Source15Client) List(ctx context.Context, seed uint64) (result []Struct190, err error) {
+	err = _Source15List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source15Make].
-func (c Source15Client) Make(ctx context.Context, seed uint64) (result Struct159, err error) {
-	err = exact.Call(ctx, Source15Make, c, []any{&seed}, &result)
+func (c Source15Client) Make(ctx context.Context, seed uint64) (result Struct190, err error) {
+	err = _Source15Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source15Watch].
-func (c Source15Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct159, error]) {
-	_ = exact.Call(ctx, Source15Watch, c, []any{&seed}, &result)
+func (c Source15Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct190, error]) {
+	_ = _Source15Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source15ListOutput is the result of [Source15List].
-type Source15ListOutput struct {
-	Result []Source15Struct159Mirror `json:"result"`
-}
-
-// Source15MakeOutput is the result of [Source15Make].
-type Source15MakeOutput struct {
-	Result Source15Struct159Mirror `json:"result"`
-}
-
-// Source15BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Source15BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Source15Embedded160Mirror is the form in which exacttest.embedded160 is sent.
-type Source15Embedded160Mirror struct {
-	_  struct{}                        `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded160"`
-	F0 Source15Struct161Mirror         `json:"F0"`
-	F1 []byte                          `json:"F1"`
-	F2 map[int]Source15BoxSecretMirror `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15Embedded160Mirror) CopyFrom(v *embedded160) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15Embedded160Mirror) CopyTo(v *embedded160) error { return exact.FromMirror(v, m) }
-
-// Source15Struct159Mirror is the form in which exacttest.Struct159 is sent.
-type Source15Struct159Mirror struct {
-	_           struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct159"`
-	Embedded160 Source15Embedded160Mirror `json:"Embedded160,omitzero"`
-	F1          Source15Struct163Mirror   `json:"F1"`
-	F2          []Source15Struct164Mirror `json:"F2,string"`
-	F3          *struct {
-		Value []bool "json:\"value\""
-	} `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15Struct159Mirror) CopyFrom(v *Struct159) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15Struct159Mirror) CopyTo(v *Struct159) error { return exact.FromMirror(v, m) }
-
-// Source15Struct161Mirror is the form in which exacttest.Struct161 is sent.
-type Source15Struct161Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct161"`
-	F0 []byte   `json:"F0"`
-	F1 bool     `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15Struct161Mirror) CopyFrom(v *Struct161) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15Struct161Mirror) CopyTo(v *Struct161) error { return exact.FromMirror(v, m) }
-
-// Source15Struct163Mirror is the form in which exacttest.Struct163 is sent.
-type Source15Struct163Mirror struct {
-	_  struct{}        `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct163"`
-	F0 map[string]bool `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15Struct163Mirror) CopyFrom(v *Struct163) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15Struct163Mirror) CopyTo(v *Struct163) error { return exact.FromMirror(v, m) }
-
-// Source15Struct164Mirror is the form in which exacttest.Struct164 is sent.
-type Source15Struct164Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct164"`
-	F0 Source15BoxSecretMirror `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source15Struct164Mirror) CopyFrom(v *Struct164) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source15Struct164Mirror) CopyTo(v *Struct164) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named162) {
-	_ = (*map[int]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named165) {
-	_ = (*[]bool)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *SecretBytes) {
-	_ = (*[]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct159) {
-	_ = (*struct {
-		embedded160 "json:\"-\" xml:\"-\""
-		F1          Struct163
-		F2          []Struct164
-		F3          *Named165
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct161) {
-	_ = (*struct {
-		F0 SecretBytes
-		F1 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct163) {
-	_ = (*struct{ F0 map[Secret]bool })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct164) {
-	_ = (*struct{ F0 Box[Secret] })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded160) {
-	_ = (*struct {
-		F0 Struct161
-		F1 SecretBytes
-		F2 Named162
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source16List defines [Source16.List] for call graphs and checks.
-const Source16List mpreg.Def[func(ctx context.Context, seed uint64) (Source16ListOutput, error)] = "exacttest.Source16.List"
+const Source16List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct226, error)] = "Source16.List"
 
 // Source16Make defines [Source16.Make] for call graphs and checks.
-const Source16Make mpreg.Def[func(ctx context.Context, seed uint64) (Source16MakeOutput, error)] = "exacttest.Source16.Make"
+const Source16Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct226, error)] = "Source16.Make"
 
 // Source16Watch defines [Source16.Watch] for call graphs and checks.
-const Source16Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source16Struct182Mirror, error) bool)] = "exacttest.Source16.Watch"
+const Source16Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct226, error]] = "Source16.Watch"
+
+var (
+	_Source16_form = exact.NewForm(nil, nil)
+
+	_Source16List  = exact.NewMethod(Source16List, Source16.List, _Source16_form, "seed;result")
+	_Source16Make  = exact.NewMethod(Source16Make, Source16.Make, _Source16_form, "seed;result")
+	_Source16Watch = exact.NewMethod(Source16Watch, Source16.Watch, _Source16_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source16List, Source16Client.List)
-	exact.Declare(Source16Make, Source16Client.Make)
-	exact.Declare(Source16Watch, Source16Client.Watch)
-	exact.DeclareItem[Struct182]()
+	exact.DeclareItem[Struct226]()
 }
 
 // RegisterSource16 registers the methods of impl with the given locs. For options, use [Source16Registrar].
@@ -49,116 +54,33 @@ func (r Source16Registrar) Register(server *mpreg.Server, impl Source16, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source16List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source16Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source16Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source16List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source16Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source16Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source16Client implements [Source16] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source16Client []mpreg.CallOption
 
 var _ Source16 = Source16Client{}
 
 // List calls [Source16List].
-func (c Source16Client) List(ctx context.Context, seed uint64) (result []Struct182, err error) {
-	err = exact.Call(ctx, Source16List, c, []any{&seed}, &result)
+func (c Source16Client) List(ctx context.Context, seed uint64) (result []Struct226, err error) {
+	err = _Source16List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source16Make].
-func (c Source16Client) Make(ctx context.Context, seed uint64) (result Struct182, err error) {
-	err = exact.Call(ctx, Source16Make, c, []any{&seed}, &result)
+func (c Source16Client) Make(ctx context.Context, seed uint64) (result Struct226, err error) {
+	err = _Source16Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source16Watch].
-func (c Source16Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct182, error]) {
-	_ = exact.Call(ctx, Source16Watch, c, []any{&seed}, &result)
+func (c Source16Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct226, error]) {
+	_ = _Source16Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source16ListOutput is the result of [Source16List].
-type Source16ListOutput struct {
-	Result []Source16Struct182Mirror `json:"result"`
-}
-
-// Source16MakeOutput is the result of [Source16Make].
-type Source16MakeOutput struct {
-	Result Source16Struct182Mirror `json:"result"`
-}
-
-// Source16Embedded184Mirror is the form in which exacttest.Embedded184 is sent.
-type Source16Embedded184Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Embedded184"`
-	F0 string   `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source16Embedded184Mirror) CopyFrom(v *Embedded184) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source16Embedded184Mirror) CopyTo(v *Embedded184) error { return exact.FromMirror(v, m) }
-
-// Source16Struct182Mirror is the form in which exacttest.Struct182 is sent.
-type Source16Struct182Mirror struct {
-	_         struct{}                 `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct182"`
-	Struct183 *Source16Struct183Mirror `json:"f1"`
-	F1        *Source16Struct182Mirror `json:"F1,string"`
-	F2        [][]string               `json:"F2"`
-	F3        map[int]*struct {
-		Value *float64 "json:\"value\""
-	} `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source16Struct182Mirror) CopyFrom(v *Struct182) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source16Struct182Mirror) CopyTo(v *Struct182) error { return exact.FromMirror(v, m) }
-
-// Source16Struct183Mirror is the form in which exacttest.Struct183 is sent.
-type Source16Struct183Mirror struct {
-	_           struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct183"`
-	F1          Time                      `json:"F1"`
-	Embedded184 Source16Embedded184Mirror `json:"Embedded184,string"`
-	F3          []byte                    `json:"F3"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source16Struct183Mirror) CopyFrom(v *Struct183) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source16Struct183Mirror) CopyTo(v *Struct183) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Embedded184) {
-	_ = (*struct{ F0 Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct182) {
-	_ = (*struct {
-		*Struct183 "json:\"-\" xml:\"-\""
-		F1         *Struct182
-		F2         [][]string
-		F3         map[int]**float64
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct183) {
-	_ = (*struct {
-		lock0       Mutex
-		F1          Time
-		Embedded184 "json:\"-\" xml:\"-\""
-		F3          URL
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source17List defines [Source17.List] for call graphs and checks.
-const Source17List mpreg.Def[func(ctx context.Context, seed uint64) (Source17ListOutput, error)] = "exacttest.Source17.List"
+const Source17List mpreg.Def[func(ctx context.Context, seed uint64) ([]float64, error)] = "Source17.List"
 
 // Source17Make defines [Source17.Make] for call graphs and checks.
-const Source17Make mpreg.Def[func(ctx context.Context, seed uint64) (Source17MakeOutput, error)] = "exacttest.Source17.Make"
+const Source17Make mpreg.Def[func(ctx context.Context, seed uint64) (float64, error)] = "Source17.Make"
 
 // Source17Watch defines [Source17.Watch] for call graphs and checks.
-const Source17Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(*Source17Struct188Mirror, error) bool)] = "exacttest.Source17.Watch"
+const Source17Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[float64, error]] = "Source17.Watch"
+
+var (
+	_Source17_form = exact.NewForm(nil, nil)
+
+	_Source17List  = exact.NewMethod(Source17List, Source17.List, _Source17_form, "seed;result")
+	_Source17Make  = exact.NewMethod(Source17Make, Source17.Make, _Source17_form, "seed;result")
+	_Source17Watch = exact.NewMethod(Source17Watch, Source17.Watch, _Source17_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source17List, Source17Client.List)
-	exact.Declare(Source17Make, Source17Client.Make)
-	exact.Declare(Source17Watch, Source17Client.Watch)
-	exact.DeclareItem[*Struct188]()
+	exact.DeclareItem[float64]()
 }
 
 // RegisterSource17 registers the methods of impl with the given locs. For options, use [Source17Registrar].
@@ -49,60 +54,33 @@ func (r Source17Registrar) Register(server *mpreg.Server, impl Source17, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source17List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source17Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source17Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source17List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source17Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source17Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source17Client implements [Source17] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source17Client []mpreg.CallOption
 
 var _ Source17 = Source17Client{}
 
 // List calls [Source17List].
-func (c Source17Client) List(ctx context.Context, seed uint64) (result []*Struct188, err error) {
-	err = exact.Call(ctx, Source17List, c, []any{&seed}, &result)
+func (c Source17Client) List(ctx context.Context, seed uint64) (result []float64, err error) {
+	err = _Source17List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source17Make].
-func (c Source17Client) Make(ctx context.Context, seed uint64) (result *Struct188, err error) {
-	err = exact.Call(ctx, Source17Make, c, []any{&seed}, &result)
+func (c Source17Client) Make(ctx context.Context, seed uint64) (result float64, err error) {
+	err = _Source17Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source17Watch].
-func (c Source17Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[*Struct188, error]) {
-	_ = exact.Call(ctx, Source17Watch, c, []any{&seed}, &result)
+func (c Source17Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[float64, error]) {
+	_ = _Source17Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source17ListOutput is the result of [Source17List].
-type Source17ListOutput struct {
-	Result []*Source17Struct188Mirror `json:"result"`
-}
-
-// Source17MakeOutput is the result of [Source17Make].
-type Source17MakeOutput struct {
-	Result *Source17Struct188Mirror `json:"result"`
-}
-
-// Source17Struct188Mirror is the form in which exacttest.Struct188 is sent.
-type Source17Struct188Mirror struct {
-	_  struct{}          `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct188"`
-	F0 map[string]uint64 `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source17Struct188Mirror) CopyFrom(v *Struct188) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source17Struct188Mirror) CopyTo(v *Struct188) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct188) {
-	_ = (*struct{ F0 map[string]uint64 })(runGoGenerate) // run "go generate"
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source18List defines [Source18.List] for call graphs and checks.
-const Source18List mpreg.Def[func(ctx context.Context, seed uint64) (Source18ListOutput, error)] = "exacttest.Source18.List"
+const Source18List mpreg.Def[func(ctx context.Context, seed uint64) ([]Struct277, error)] = "Source18.List"
 
 // Source18Make defines [Source18.Make] for call graphs and checks.
-const Source18Make mpreg.Def[func(ctx context.Context, seed uint64) (Source18MakeOutput, error)] = "exacttest.Source18.Make"
+const Source18Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct277, error)] = "Source18.Make"
 
 // Source18Watch defines [Source18.Watch] for call graphs and checks.
-const Source18Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source18Struct215Mirror, error) bool)] = "exacttest.Source18.Watch"
+const Source18Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct277, error]] = "Source18.Watch"
+
+var (
+	_Source18_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Level", "exacttest.Secret", "exacttest.Struct277.Embedded278.Struct279"}, nil)
+
+	_Source18List  = exact.NewMethod(Source18List, Source18.List, _Source18_form, "seed;result")
+	_Source18Make  = exact.NewMethod(Source18Make, Source18.Make, _Source18_form, "seed;result")
+	_Source18Watch = exact.NewMethod(Source18Watch, Source18.Watch, _Source18_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source18List, Source18Client.List)
-	exact.Declare(Source18Make, Source18Client.Make)
-	exact.Declare(Source18Watch, Source18Client.Watch)
-	exact.DeclareItem[Struct215]()
+	exact.DeclareItem[Struct277]()
 }
 
 // RegisterSource18 registers the methods of impl with the given locs. For options, use [Source18Registrar].
@@ -49,128 +54,33 @@ func (r Source18Registrar) Register(server *mpreg.Server, impl Source18, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source18List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source18Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source18Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source18List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source18Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source18Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source18Client implements [Source18] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source18Client []mpreg.CallOption
 
 var _ Source18 = Source18Client{}
 
 // List calls [Source18List].
-func (c Source18Client) List(ctx context.Context, seed uint64) (result []Struct215, err error) {
-	err = exact.Call(ctx, Source18List, c, []any{&seed}, &result)
+func (c Source18Client) List(ctx context.Context, seed uint64) (result []Struct277, err error) {
+	err = _Source18List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source18Make].
-func (c Source18Client) Make(ctx context.Context, seed uint64) (result Struct215, err error) {
-	err = exact.Call(ctx, Source18Make, c, []any{&seed}, &result)
+func (c Source18Client) Make(ctx context.Context, seed uint64) (result Struct277, err error) {
+	err = _Source18Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source18Watch].
-func (c Source18Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct215, error]) {
-	_ = exact.Call(ctx, Source18Watch, c, []any{&seed}, &result)
+func (c Source18Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct277, error]) {
+	_ = _Source18Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source18ListOutput is the result of [Source18List].
-type Source18ListOutput struct {
-	Result []Source18Struct215Mirror `json:"result"`
-}
-
-// Source18MakeOutput is the result of [Source18Make].
-type Source18MakeOutput struct {
-	Result Source18Struct215Mirror `json:"result"`
-}
-
-// Source18Embedded216Mirror is the form in which exacttest.embedded216 is sent.
-type Source18Embedded216Mirror struct {
-	_  struct{}                  `mirrors:"github.com/mpreg/mpreg/test/exacttest.embedded216"`
-	F0 bool                      `json:"F0"`
-	F1 []Source18Struct217Mirror `json:"F1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source18Embedded216Mirror) CopyFrom(v *embedded216) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source18Embedded216Mirror) CopyTo(v *embedded216) error { return exact.FromMirror(v, m) }
-
-// Source18Struct215Mirror is the form in which exacttest.Struct215 is sent.
-type Source18Struct215Mirror struct {
-	_           struct{}                    `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct215"`
-	F0          []byte                      `json:"F0"`
-	Embedded216 Source18Embedded216Mirror   `json:"Embedded216"`
-	F2          map[string]map[string][]any `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source18Struct215Mirror) CopyFrom(v *Struct215) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source18Struct215Mirror) CopyTo(v *Struct215) error { return exact.FromMirror(v, m) }
-
-// Source18Struct217Mirror is the form in which exacttest.Struct217 is sent.
-type Source18Struct217Mirror struct {
-	_  struct{}                      `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct217"`
-	F0 Addr                          `json:"F0"`
-	F1 *Source18Struct217Mirror      `json:"F1,omitempty"`
-	F2 map[string]Source18TreeMirror `json:"f1"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source18Struct217Mirror) CopyFrom(v *Struct217) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source18Struct217Mirror) CopyTo(v *Struct217) error { return exact.FromMirror(v, m) }
-
-// Source18TreeMirror is the form in which exacttest.Tree is sent.
-type Source18TreeMirror map[string]Source18TreeMirror
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named218) {
-	_ = (*[]Struct217)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named219) {
-	_ = (*map[string][]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct215) {
-	_ = (*struct {
-		F0          []byte
-		embedded216 "json:\"-\" xml:\"-\""
-		F2          map[string]Named219
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct217) {
-	_ = (*struct {
-		F0 Addr
-		F1 *Struct217
-		F2 Tree
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tree) {
-	_ = (*map[string]Tree)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *embedded216) {
-	_ = (*struct {
-		F0 bool
-		F1 Named218
-	})(runGoGenerate) // run "go generate"
 }

@@ -13,20 +13,23 @@ import (
 )
 
 // Source1List defines [Source1.List] for call graphs and checks.
-const Source1List mpreg.Def[func(ctx context.Context, seed uint64) (Source1ListOutput, error)] = "exacttest.Source1.List"
+const Source1List mpreg.Def[func(ctx context.Context, seed uint64) ([]*[]Secret, error)] = "Source1.List"
 
 // Source1Make defines [Source1.Make] for call graphs and checks.
-const Source1Make mpreg.Def[func(ctx context.Context, seed uint64) (Source1MakeOutput, error)] = "exacttest.Source1.Make"
+const Source1Make mpreg.Def[func(ctx context.Context, seed uint64) (*[]Secret, error)] = "Source1.Make"
 
 // Source1Watch defines [Source1.Watch] for call graphs and checks.
-const Source1Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(*struct {
-	Value []string "json:\"value\""
-}, error) bool)] = "exacttest.Source1.Watch"
+const Source1Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[*[]Secret, error]] = "Source1.Watch"
+
+var (
+	_Source1_form = exact.NewForm([]string{"exacttest.Secret"}, nil)
+
+	_Source1List  = exact.NewMethod(Source1List, Source1.List, _Source1_form, "seed;result")
+	_Source1Make  = exact.NewMethod(Source1Make, Source1.Make, _Source1_form, "seed;result")
+	_Source1Watch = exact.NewMethod(Source1Watch, Source1.Watch, _Source1_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source1List, Source1Client.List)
-	exact.Declare(Source1Make, Source1Client.Make)
-	exact.Declare(Source1Watch, Source1Client.Watch)
 	exact.DeclareItem[*[]Secret]()
 }
 
@@ -51,52 +54,33 @@ func (r Source1Registrar) Register(server *mpreg.Server, impl Source1, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source1List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source1Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source1Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source1List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source1Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source1Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source1Client implements [Source1] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source1Client []mpreg.CallOption
 
 var _ Source1 = Source1Client{}
 
 // List calls [Source1List].
 func (c Source1Client) List(ctx context.Context, seed uint64) (result []*[]Secret, err error) {
-	err = exact.Call(ctx, Source1List, c, []any{&seed}, &result)
+	err = _Source1List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source1Make].
 func (c Source1Client) Make(ctx context.Context, seed uint64) (result *[]Secret, err error) {
-	err = exact.Call(ctx, Source1Make, c, []any{&seed}, &result)
+	err = _Source1Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source1Watch].
 func (c Source1Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[*[]Secret, error]) {
-	_ = exact.Call(ctx, Source1Watch, c, []any{&seed}, &result)
+	_ = _Source1Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source1ListOutput is the result of [Source1List].
-type Source1ListOutput struct {
-	Result []*struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-}
-
-// Source1MakeOutput is the result of [Source1Make].
-type Source1MakeOutput struct {
-	Result *struct {
-		Value []string "json:\"value\""
-	} `json:"result"`
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
 }

@@ -13,18 +13,23 @@ import (
 )
 
 // Source2List defines [Source2.List] for call graphs and checks.
-const Source2List mpreg.Def[func(ctx context.Context, seed uint64) (Source2ListOutput, error)] = "exacttest.Source2.List"
+const Source2List mpreg.Def[func(ctx context.Context, seed uint64) ([][]byte, error)] = "Source2.List"
 
 // Source2Make defines [Source2.Make] for call graphs and checks.
-const Source2Make mpreg.Def[func(ctx context.Context, seed uint64) (Source2MakeOutput, error)] = "exacttest.Source2.Make"
+const Source2Make mpreg.Def[func(ctx context.Context, seed uint64) ([]byte, error)] = "Source2.Make"
 
 // Source2Watch defines [Source2.Watch] for call graphs and checks.
-const Source2Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func([]byte, error) bool)] = "exacttest.Source2.Watch"
+const Source2Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[[]byte, error]] = "Source2.Watch"
+
+var (
+	_Source2_form = exact.NewForm(nil, nil)
+
+	_Source2List  = exact.NewMethod(Source2List, Source2.List, _Source2_form, "seed;result")
+	_Source2Make  = exact.NewMethod(Source2Make, Source2.Make, _Source2_form, "seed;result")
+	_Source2Watch = exact.NewMethod(Source2Watch, Source2.Watch, _Source2_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source2List, Source2Client.List)
-	exact.Declare(Source2Make, Source2Client.Make)
-	exact.Declare(Source2Watch, Source2Client.Watch)
 	exact.DeclareItem[[]byte]()
 }
 
@@ -49,43 +54,33 @@ func (r Source2Registrar) Register(server *mpreg.Server, impl Source2, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source2List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source2Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source2Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source2List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source2Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source2Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source2Client implements [Source2] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source2Client []mpreg.CallOption
 
 var _ Source2 = Source2Client{}
 
 // List calls [Source2List].
 func (c Source2Client) List(ctx context.Context, seed uint64) (result [][]byte, err error) {
-	err = exact.Call(ctx, Source2List, c, []any{&seed}, &result)
+	err = _Source2List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source2Make].
 func (c Source2Client) Make(ctx context.Context, seed uint64) (result []byte, err error) {
-	err = exact.Call(ctx, Source2Make, c, []any{&seed}, &result)
+	err = _Source2Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source2Watch].
 func (c Source2Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[[]byte, error]) {
-	_ = exact.Call(ctx, Source2Watch, c, []any{&seed}, &result)
+	_ = _Source2Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source2ListOutput is the result of [Source2List].
-type Source2ListOutput struct {
-	Result [][]byte `json:"result"`
-}
-
-// Source2MakeOutput is the result of [Source2Make].
-type Source2MakeOutput struct {
-	Result []byte `json:"result"`
 }

@@ -13,18 +13,23 @@ import (
 )
 
 // Source3List defines [Source3.List] for call graphs and checks.
-const Source3List mpreg.Def[func(ctx context.Context, seed uint64) (Source3ListOutput, error)] = "exacttest.Source3.List"
+const Source3List mpreg.Def[func(ctx context.Context, seed uint64) ([]*Head[Time], error)] = "Source3.List"
 
 // Source3Make defines [Source3.Make] for call graphs and checks.
-const Source3Make mpreg.Def[func(ctx context.Context, seed uint64) (Source3MakeOutput, error)] = "exacttest.Source3.Make"
+const Source3Make mpreg.Def[func(ctx context.Context, seed uint64) (*Head[Time], error)] = "Source3.Make"
 
 // Source3Watch defines [Source3.Watch] for call graphs and checks.
-const Source3Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(*Source3HeadTimeMirror, error) bool)] = "exacttest.Source3.Watch"
+const Source3Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[*Head[Time], error]] = "Source3.Watch"
+
+var (
+	_Source3_form = exact.NewForm(nil, nil)
+
+	_Source3List  = exact.NewMethod(Source3List, Source3.List, _Source3_form, "seed;result")
+	_Source3Make  = exact.NewMethod(Source3Make, Source3.Make, _Source3_form, "seed;result")
+	_Source3Watch = exact.NewMethod(Source3Watch, Source3.Watch, _Source3_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source3List, Source3Client.List)
-	exact.Declare(Source3Make, Source3Client.Make)
-	exact.Declare(Source3Watch, Source3Client.Watch)
 	exact.DeclareItem[*Head[Time]]()
 }
 
@@ -49,60 +54,33 @@ func (r Source3Registrar) Register(server *mpreg.Server, impl Source3, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source3List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source3Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source3Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source3List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source3Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source3Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source3Client implements [Source3] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source3Client []mpreg.CallOption
 
 var _ Source3 = Source3Client{}
 
 // List calls [Source3List].
 func (c Source3Client) List(ctx context.Context, seed uint64) (result []*Head[Time], err error) {
-	err = exact.Call(ctx, Source3List, c, []any{&seed}, &result)
+	err = _Source3List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source3Make].
 func (c Source3Client) Make(ctx context.Context, seed uint64) (result *Head[Time], err error) {
-	err = exact.Call(ctx, Source3Make, c, []any{&seed}, &result)
+	err = _Source3Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source3Watch].
 func (c Source3Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[*Head[Time], error]) {
-	_ = exact.Call(ctx, Source3Watch, c, []any{&seed}, &result)
+	_ = _Source3Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source3ListOutput is the result of [Source3List].
-type Source3ListOutput struct {
-	Result []*Source3HeadTimeMirror `json:"result"`
-}
-
-// Source3MakeOutput is the result of [Source3Make].
-type Source3MakeOutput struct {
-	Result *Source3HeadTimeMirror `json:"result"`
-}
-
-// Source3HeadTimeMirror is the form in which exacttest.Head[exacttest.Time] is sent.
-type Source3HeadTimeMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Head[github.com/mpreg/mpreg/test/exacttest.Time]"`
-	First Time     `json:"first"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source3HeadTimeMirror) CopyFrom(v *Head[Time]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source3HeadTimeMirror) CopyTo(v *Head[Time]) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Head[Time]) {
-	_ = (*struct{ First Time })(runGoGenerate) // run "go generate"
 }

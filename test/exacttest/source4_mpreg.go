@@ -13,18 +13,23 @@ import (
 )
 
 // Source4List defines [Source4.List] for call graphs and checks.
-const Source4List mpreg.Def[func(ctx context.Context, seed uint64) (Source4ListOutput, error)] = "exacttest.Source4.List"
+const Source4List mpreg.Def[func(ctx context.Context, seed uint64) ([]map[ID]uint64, error)] = "Source4.List"
 
 // Source4Make defines [Source4.Make] for call graphs and checks.
-const Source4Make mpreg.Def[func(ctx context.Context, seed uint64) (Source4MakeOutput, error)] = "exacttest.Source4.Make"
+const Source4Make mpreg.Def[func(ctx context.Context, seed uint64) (map[ID]uint64, error)] = "Source4.Make"
 
 // Source4Watch defines [Source4.Watch] for call graphs and checks.
-const Source4Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(map[ID]uint64, error) bool)] = "exacttest.Source4.Watch"
+const Source4Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[map[ID]uint64, error]] = "Source4.Watch"
+
+var (
+	_Source4_form = exact.NewForm(nil, nil)
+
+	_Source4List  = exact.NewMethod(Source4List, Source4.List, _Source4_form, "seed;result")
+	_Source4Make  = exact.NewMethod(Source4Make, Source4.Make, _Source4_form, "seed;result")
+	_Source4Watch = exact.NewMethod(Source4Watch, Source4.Watch, _Source4_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source4List, Source4Client.List)
-	exact.Declare(Source4Make, Source4Client.Make)
-	exact.Declare(Source4Watch, Source4Client.Watch)
 	exact.DeclareItem[map[ID]uint64]()
 }
 
@@ -49,43 +54,33 @@ func (r Source4Registrar) Register(server *mpreg.Server, impl Source4, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source4List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source4Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source4Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source4List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source4Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source4Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source4Client implements [Source4] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source4Client []mpreg.CallOption
 
 var _ Source4 = Source4Client{}
 
 // List calls [Source4List].
 func (c Source4Client) List(ctx context.Context, seed uint64) (result []map[ID]uint64, err error) {
-	err = exact.Call(ctx, Source4List, c, []any{&seed}, &result)
+	err = _Source4List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source4Make].
 func (c Source4Client) Make(ctx context.Context, seed uint64) (result map[ID]uint64, err error) {
-	err = exact.Call(ctx, Source4Make, c, []any{&seed}, &result)
+	err = _Source4Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source4Watch].
 func (c Source4Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[map[ID]uint64, error]) {
-	_ = exact.Call(ctx, Source4Watch, c, []any{&seed}, &result)
+	_ = _Source4Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source4ListOutput is the result of [Source4List].
-type Source4ListOutput struct {
-	Result []map[ID]uint64 `json:"result"`
-}
-
-// Source4MakeOutput is the result of [Source4Make].
-type Source4MakeOutput struct {
-	Result map[ID]uint64 `json:"result"`
 }

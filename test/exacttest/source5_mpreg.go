@@ -13,19 +13,24 @@ import (
 )
 
 // Source5List defines [Source5.List] for call graphs and checks.
-const Source5List mpreg.Def[func(ctx context.Context, seed uint64) (Source5ListOutput, error)] = "exacttest.Source5.List"
+const Source5List mpreg.Def[func(ctx context.Context, seed uint64) ([]RawMessage, error)] = "Source5.List"
 
 // Source5Make defines [Source5.Make] for call graphs and checks.
-const Source5Make mpreg.Def[func(ctx context.Context, seed uint64) (Source5MakeOutput, error)] = "exacttest.Source5.Make"
+const Source5Make mpreg.Def[func(ctx context.Context, seed uint64) (RawMessage, error)] = "Source5.Make"
 
 // Source5Watch defines [Source5.Watch] for call graphs and checks.
-const Source5Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Addr, error) bool)] = "exacttest.Source5.Watch"
+const Source5Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[RawMessage, error]] = "Source5.Watch"
+
+var (
+	_Source5_form = exact.NewForm(nil, nil)
+
+	_Source5List  = exact.NewMethod(Source5List, Source5.List, _Source5_form, "seed;result")
+	_Source5Make  = exact.NewMethod(Source5Make, Source5.Make, _Source5_form, "seed;result")
+	_Source5Watch = exact.NewMethod(Source5Watch, Source5.Watch, _Source5_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source5List, Source5Client.List)
-	exact.Declare(Source5Make, Source5Client.Make)
-	exact.Declare(Source5Watch, Source5Client.Watch)
-	exact.DeclareItem[Addr]()
+	exact.DeclareItem[RawMessage]()
 }
 
 // RegisterSource5 registers the methods of impl with the given locs. For options, use [Source5Registrar].
@@ -49,43 +54,33 @@ func (r Source5Registrar) Register(server *mpreg.Server, impl Source5, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source5List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source5Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source5Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source5List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source5Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source5Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source5Client implements [Source5] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source5Client []mpreg.CallOption
 
 var _ Source5 = Source5Client{}
 
 // List calls [Source5List].
-func (c Source5Client) List(ctx context.Context, seed uint64) (result []Addr, err error) {
-	err = exact.Call(ctx, Source5List, c, []any{&seed}, &result)
+func (c Source5Client) List(ctx context.Context, seed uint64) (result []RawMessage, err error) {
+	err = _Source5List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source5Make].
-func (c Source5Client) Make(ctx context.Context, seed uint64) (result Addr, err error) {
-	err = exact.Call(ctx, Source5Make, c, []any{&seed}, &result)
+func (c Source5Client) Make(ctx context.Context, seed uint64) (result RawMessage, err error) {
+	err = _Source5Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source5Watch].
-func (c Source5Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Addr, error]) {
-	_ = exact.Call(ctx, Source5Watch, c, []any{&seed}, &result)
+func (c Source5Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[RawMessage, error]) {
+	_ = _Source5Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source5ListOutput is the result of [Source5List].
-type Source5ListOutput struct {
-	Result []Addr `json:"result"`
-}
-
-// Source5MakeOutput is the result of [Source5Make].
-type Source5MakeOutput struct {
-	Result Addr `json:"result"`
 }

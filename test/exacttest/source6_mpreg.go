@@ -13,19 +13,24 @@ import (
 )
 
 // Source6List defines [Source6.List] for call graphs and checks.
-const Source6List mpreg.Def[func(ctx context.Context, seed uint64) (Source6ListOutput, error)] = "exacttest.Source6.List"
+const Source6List mpreg.Def[func(ctx context.Context, seed uint64) ([]any, error)] = "Source6.List"
 
 // Source6Make defines [Source6.Make] for call graphs and checks.
-const Source6Make mpreg.Def[func(ctx context.Context, seed uint64) (Source6MakeOutput, error)] = "exacttest.Source6.Make"
+const Source6Make mpreg.Def[func(ctx context.Context, seed uint64) (any, error)] = "Source6.Make"
 
 // Source6Watch defines [Source6.Watch] for call graphs and checks.
-const Source6Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source6Struct17Mirror, error) bool)] = "exacttest.Source6.Watch"
+const Source6Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[any, error]] = "Source6.Watch"
+
+var (
+	_Source6_form = exact.NewForm(nil, nil)
+
+	_Source6List  = exact.NewMethod(Source6List, Source6.List, _Source6_form, "seed;result")
+	_Source6Make  = exact.NewMethod(Source6Make, Source6.Make, _Source6_form, "seed;result")
+	_Source6Watch = exact.NewMethod(Source6Watch, Source6.Watch, _Source6_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source6List, Source6Client.List)
-	exact.Declare(Source6Make, Source6Client.Make)
-	exact.Declare(Source6Watch, Source6Client.Watch)
-	exact.DeclareItem[Struct17]()
+	exact.DeclareItem[any]()
 }
 
 // RegisterSource6 registers the methods of impl with the given locs. For options, use [Source6Registrar].
@@ -49,112 +54,33 @@ func (r Source6Registrar) Register(server *mpreg.Server, impl Source6, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source6List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source6Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source6Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source6List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source6Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source6Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source6Client implements [Source6] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source6Client []mpreg.CallOption
 
 var _ Source6 = Source6Client{}
 
 // List calls [Source6List].
-func (c Source6Client) List(ctx context.Context, seed uint64) (result []Struct17, err error) {
-	err = exact.Call(ctx, Source6List, c, []any{&seed}, &result)
+func (c Source6Client) List(ctx context.Context, seed uint64) (result []any, err error) {
+	err = _Source6List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source6Make].
-func (c Source6Client) Make(ctx context.Context, seed uint64) (result Struct17, err error) {
-	err = exact.Call(ctx, Source6Make, c, []any{&seed}, &result)
+func (c Source6Client) Make(ctx context.Context, seed uint64) (result any, err error) {
+	err = _Source6Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source6Watch].
-func (c Source6Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct17, error]) {
-	_ = exact.Call(ctx, Source6Watch, c, []any{&seed}, &result)
+func (c Source6Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[any, error]) {
+	_ = _Source6Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source6ListOutput is the result of [Source6List].
-type Source6ListOutput struct {
-	Result []Source6Struct17Mirror `json:"result"`
-}
-
-// Source6MakeOutput is the result of [Source6Make].
-type Source6MakeOutput struct {
-	Result Source6Struct17Mirror `json:"result"`
-}
-
-// Source6Struct17Mirror is the form in which exacttest.Struct17 is sent.
-type Source6Struct17Mirror struct {
-	_  struct{}                `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct17"`
-	F0 [][][][]byte            `json:"F0"`
-	F1 []Source6Struct19Mirror `json:"F1,omitzero"`
-	F2 bool                    `json:"F2"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source6Struct17Mirror) CopyFrom(v *Struct17) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source6Struct17Mirror) CopyTo(v *Struct17) error { return exact.FromMirror(v, m) }
-
-// Source6Struct19Mirror is the form in which exacttest.Struct19 is sent.
-type Source6Struct19Mirror struct {
-	_  struct{}              `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct19"`
-	F0 []byte                `json:"F0"`
-	F2 map[ID]any            `json:"F2,string"`
-	F3 Source6Struct20Mirror `json:"F3,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source6Struct19Mirror) CopyFrom(v *Struct19) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source6Struct19Mirror) CopyTo(v *Struct19) error { return exact.FromMirror(v, m) }
-
-// Source6Struct20Mirror is the form in which exacttest.Struct20 is sent.
-type Source6Struct20Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct20"`
-	F0 Duration `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source6Struct20Mirror) CopyFrom(v *Struct20) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source6Struct20Mirror) CopyTo(v *Struct20) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named18) {
-	_ = (*[][]byte)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct17) {
-	_ = (*struct {
-		F0 [][]Named18
-		F1 []Struct19
-		F2 bool
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct19) {
-	_ = (*struct {
-		F0    []byte
-		lock1 Mutex
-		F2    map[ID]any
-		F3    Struct20
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct20) {
-	_ = (*struct{ F0 Duration })(runGoGenerate) // run "go generate"
 }

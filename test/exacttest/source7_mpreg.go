@@ -13,19 +13,24 @@ import (
 )
 
 // Source7List defines [Source7.List] for call graphs and checks.
-const Source7List mpreg.Def[func(ctx context.Context, seed uint64) (Source7ListOutput, error)] = "exacttest.Source7.List"
+const Source7List mpreg.Def[func(ctx context.Context, seed uint64) ([]Status, error)] = "Source7.List"
 
 // Source7Make defines [Source7.Make] for call graphs and checks.
-const Source7Make mpreg.Def[func(ctx context.Context, seed uint64) (Source7MakeOutput, error)] = "exacttest.Source7.Make"
+const Source7Make mpreg.Def[func(ctx context.Context, seed uint64) (Status, error)] = "Source7.Make"
 
 // Source7Watch defines [Source7.Watch] for call graphs and checks.
-const Source7Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(ID, error) bool)] = "exacttest.Source7.Watch"
+const Source7Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Status, error]] = "Source7.Watch"
+
+var (
+	_Source7_form = exact.NewForm(nil, nil)
+
+	_Source7List  = exact.NewMethod(Source7List, Source7.List, _Source7_form, "seed;result")
+	_Source7Make  = exact.NewMethod(Source7Make, Source7.Make, _Source7_form, "seed;result")
+	_Source7Watch = exact.NewMethod(Source7Watch, Source7.Watch, _Source7_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source7List, Source7Client.List)
-	exact.Declare(Source7Make, Source7Client.Make)
-	exact.Declare(Source7Watch, Source7Client.Watch)
-	exact.DeclareItem[ID]()
+	exact.DeclareItem[Status]()
 }
 
 // RegisterSource7 registers the methods of impl with the given locs. For options, use [Source7Registrar].
@@ -49,43 +54,33 @@ func (r Source7Registrar) Register(server *mpreg.Server, impl Source7, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source7List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source7Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source7Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source7List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source7Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source7Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source7Client implements [Source7] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source7Client []mpreg.CallOption
 
 var _ Source7 = Source7Client{}
 
 // List calls [Source7List].
-func (c Source7Client) List(ctx context.Context, seed uint64) (result []ID, err error) {
-	err = exact.Call(ctx, Source7List, c, []any{&seed}, &result)
+func (c Source7Client) List(ctx context.Context, seed uint64) (result []Status, err error) {
+	err = _Source7List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source7Make].
-func (c Source7Client) Make(ctx context.Context, seed uint64) (result ID, err error) {
-	err = exact.Call(ctx, Source7Make, c, []any{&seed}, &result)
+func (c Source7Client) Make(ctx context.Context, seed uint64) (result Status, err error) {
+	err = _Source7Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source7Watch].
-func (c Source7Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[ID, error]) {
-	_ = exact.Call(ctx, Source7Watch, c, []any{&seed}, &result)
+func (c Source7Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Status, error]) {
+	_ = _Source7Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source7ListOutput is the result of [Source7List].
-type Source7ListOutput struct {
-	Result []ID `json:"result"`
-}
-
-// Source7MakeOutput is the result of [Source7Make].
-type Source7MakeOutput struct {
-	Result ID `json:"result"`
 }

@@ -13,19 +13,24 @@ import (
 )
 
 // Source8List defines [Source8.List] for call graphs and checks.
-const Source8List mpreg.Def[func(ctx context.Context, seed uint64) (Source8ListOutput, error)] = "exacttest.Source8.List"
+const Source8List mpreg.Def[func(ctx context.Context, seed uint64) ([]Model, error)] = "Source8.List"
 
 // Source8Make defines [Source8.Make] for call graphs and checks.
-const Source8Make mpreg.Def[func(ctx context.Context, seed uint64) (Source8MakeOutput, error)] = "exacttest.Source8.Make"
+const Source8Make mpreg.Def[func(ctx context.Context, seed uint64) (Model, error)] = "Source8.Make"
 
 // Source8Watch defines [Source8.Watch] for call graphs and checks.
-const Source8Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func(Source8Struct48Mirror, error) bool)] = "exacttest.Source8.Watch"
+const Source8Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Model, error]] = "Source8.Watch"
+
+var (
+	_Source8_form = exact.NewForm(nil, nil)
+
+	_Source8List  = exact.NewMethod(Source8List, Source8.List, _Source8_form, "seed;result")
+	_Source8Make  = exact.NewMethod(Source8Make, Source8.Make, _Source8_form, "seed;result")
+	_Source8Watch = exact.NewMethod(Source8Watch, Source8.Watch, _Source8_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source8List, Source8Client.List)
-	exact.Declare(Source8Make, Source8Client.Make)
-	exact.Declare(Source8Watch, Source8Client.Watch)
-	exact.DeclareItem[Struct48]()
+	exact.DeclareItem[Model]()
 }
 
 // RegisterSource8 registers the methods of impl with the given locs. For options, use [Source8Registrar].
@@ -49,91 +54,33 @@ func (r Source8Registrar) Register(server *mpreg.Server, impl Source8, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source8List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source8Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source8Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source8List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source8Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source8Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source8Client implements [Source8] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source8Client []mpreg.CallOption
 
 var _ Source8 = Source8Client{}
 
 // List calls [Source8List].
-func (c Source8Client) List(ctx context.Context, seed uint64) (result []Struct48, err error) {
-	err = exact.Call(ctx, Source8List, c, []any{&seed}, &result)
+func (c Source8Client) List(ctx context.Context, seed uint64) (result []Model, err error) {
+	err = _Source8List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source8Make].
-func (c Source8Client) Make(ctx context.Context, seed uint64) (result Struct48, err error) {
-	err = exact.Call(ctx, Source8Make, c, []any{&seed}, &result)
+func (c Source8Client) Make(ctx context.Context, seed uint64) (result Model, err error) {
+	err = _Source8Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source8Watch].
-func (c Source8Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Struct48, error]) {
-	_ = exact.Call(ctx, Source8Watch, c, []any{&seed}, &result)
+func (c Source8Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[Model, error]) {
+	_ = _Source8Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source8ListOutput is the result of [Source8List].
-type Source8ListOutput struct {
-	Result []Source8Struct48Mirror `json:"result"`
-}
-
-// Source8MakeOutput is the result of [Source8Make].
-type Source8MakeOutput struct {
-	Result Source8Struct48Mirror `json:"result"`
-}
-
-// Source8BoxSecretMirror is the form in which exacttest.Box[exacttest.Secret] is sent.
-type Source8BoxSecretMirror struct {
-	_       struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Box[github.com/mpreg/mpreg/test/exacttest.Secret]"`
-	Content string   `json:"Content"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source8BoxSecretMirror) CopyFrom(v *Box[Secret]) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source8BoxSecretMirror) CopyTo(v *Box[Secret]) error { return exact.FromMirror(v, m) }
-
-// Source8Struct48Mirror is the form in which exacttest.Struct48 is sent.
-type Source8Struct48Mirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/exacttest.Struct48"`
-	F0 *struct {
-		Value *struct {
-			Value map[string]Source8BoxSecretMirror "json:\"value\""
-		} "json:\"value\""
-	} `json:"F0"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *Source8Struct48Mirror) CopyFrom(v *Struct48) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *Source8Struct48Mirror) CopyTo(v *Struct48) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Box[Secret]) {
-	_ = (*struct{ Content Secret })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Named49) {
-	_ = (*map[Secret]Box[Secret])(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Secret) {
-	_ = (*string)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Struct48) {
-	_ = (*struct{ F0 **Named49 })(runGoGenerate) // run "go generate"
 }

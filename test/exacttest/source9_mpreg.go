@@ -13,19 +13,24 @@ import (
 )
 
 // Source9List defines [Source9.List] for call graphs and checks.
-const Source9List mpreg.Def[func(ctx context.Context, seed uint64) (Source9ListOutput, error)] = "exacttest.Source9.List"
+const Source9List mpreg.Def[func(ctx context.Context, seed uint64) ([]IP, error)] = "Source9.List"
 
 // Source9Make defines [Source9.Make] for call graphs and checks.
-const Source9Make mpreg.Def[func(ctx context.Context, seed uint64) (Source9MakeOutput, error)] = "exacttest.Source9.Make"
+const Source9Make mpreg.Def[func(ctx context.Context, seed uint64) (IP, error)] = "Source9.Make"
 
 // Source9Watch defines [Source9.Watch] for call graphs and checks.
-const Source9Watch mpreg.Def[func(ctx context.Context, seed uint64) func(yield func([2][]*int, error) bool)] = "exacttest.Source9.Watch"
+const Source9Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[IP, error]] = "Source9.Watch"
+
+var (
+	_Source9_form = exact.NewForm(nil, nil)
+
+	_Source9List  = exact.NewMethod(Source9List, Source9.List, _Source9_form, "seed;result")
+	_Source9Make  = exact.NewMethod(Source9Make, Source9.Make, _Source9_form, "seed;result")
+	_Source9Watch = exact.NewMethod(Source9Watch, Source9.Watch, _Source9_form, "seed;result")
+)
 
 func init() {
-	exact.Declare(Source9List, Source9Client.List)
-	exact.Declare(Source9Make, Source9Client.Make)
-	exact.Declare(Source9Watch, Source9Client.Watch)
-	exact.DeclareItem[[2][]*Level]()
+	exact.DeclareItem[IP]()
 }
 
 // RegisterSource9 registers the methods of impl with the given locs. For options, use [Source9Registrar].
@@ -49,48 +54,33 @@ func (r Source9Registrar) Register(server *mpreg.Server, impl Source9, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(Source9List, server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
-		exact.Register(Source9Make, server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
-		exact.Register(Source9Watch, server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
+		_Source9List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),
+		_Source9Make.Register(server, impl.Make, locs, options(r.MakeOptions, mpreg.Params("seed"))...),
+		_Source9Watch.Register(server, impl.Watch, locs, options(r.WatchOptions, mpreg.Params("seed"))...),
 	)
 }
 
 // Source9Client implements [Source9] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type Source9Client []mpreg.CallOption
 
 var _ Source9 = Source9Client{}
 
 // List calls [Source9List].
-func (c Source9Client) List(ctx context.Context, seed uint64) (result [][2][]*Level, err error) {
-	err = exact.Call(ctx, Source9List, c, []any{&seed}, &result)
+func (c Source9Client) List(ctx context.Context, seed uint64) (result []IP, err error) {
+	err = _Source9List.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Make calls [Source9Make].
-func (c Source9Client) Make(ctx context.Context, seed uint64) (result [2][]*Level, err error) {
-	err = exact.Call(ctx, Source9Make, c, []any{&seed}, &result)
+func (c Source9Client) Make(ctx context.Context, seed uint64) (result IP, err error) {
+	err = _Source9Make.Call(ctx, c, []any{&seed}, &result)
 	return result, err
 }
 
 // Watch calls [Source9Watch].
-func (c Source9Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[[2][]*Level, error]) {
-	_ = exact.Call(ctx, Source9Watch, c, []any{&seed}, &result)
+func (c Source9Client) Watch(ctx context.Context, seed uint64) (result iter.Seq2[IP, error]) {
+	_ = _Source9Watch.Call(ctx, c, []any{&seed}, &result)
 	return result
-}
-
-// Source9ListOutput is the result of [Source9List].
-type Source9ListOutput struct {
-	Result [][2][]*int `json:"result"`
-}
-
-// Source9MakeOutput is the result of [Source9Make].
-type Source9MakeOutput struct {
-	Result [2][]*int `json:"result"`
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Level) {
-	_ = (*int)(runGoGenerate) // run "go generate"
 }

@@ -2,11 +2,15 @@ package exacttest
 
 import (
 	"context"
+	"database/sql"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"math/big"
+	"net"
 	"net/netip"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,8 +31,14 @@ type (
 	RawMessage = json.RawMessage
 	Number     = json.Number
 	Addr       = netip.Addr
+	IP         = net.IP
+	NullTime   = sql.NullTime
 	Mutex      = sync.Mutex
 )
+
+// A call that finds that marshal methods lose a value asks for this line. Token does without it, so its calls must fail.
+//
+//mpreggen:send Level SecretBytes
 
 var mask = []byte(`"****"`)
 
@@ -60,6 +70,100 @@ func (Level) MarshalText() ([]byte, error) { return []byte("info"), nil }
 func (l *Level) UnmarshalText([]byte) error {
 	*l = 1
 	return nil
+}
+
+// A Token masks itself, and reads any text.
+type Token string
+
+// MarshalText returns the mask.
+func (Token) MarshalText() ([]byte, error) { return mask, nil }
+
+// UnmarshalText keeps the text.
+func (t *Token) UnmarshalText(text []byte) error {
+	*t = Token(text)
+	return nil
+}
+
+var enumNames = []string{"", "first", "second"}
+
+func parseEnum[T ~int | ~uint8](to *T, text []byte) error {
+	i := slices.Index(enumNames, string(text))
+	if i <= 0 {
+		return fmt.Errorf("unknown name %q", text)
+	}
+	*to = T(i)
+	return nil
+}
+
+// A Status is an enum whose zero value cannot be written.
+type Status int
+
+// MarshalText returns the name.
+func (s Status) MarshalText() ([]byte, error) {
+	if s == 0 {
+		return nil, fmt.Errorf("status %d has no name", s)
+	}
+	return []byte(enumNames[s]), nil
+}
+
+// UnmarshalText reads a name.
+func (s *Status) UnmarshalText(text []byte) error { return parseEnum(s, text) }
+
+// A Color is an enum whose zero value cannot be read.
+type Color uint8
+
+// MarshalText returns the name, or no text.
+func (c Color) MarshalText() ([]byte, error) { return []byte(enumNames[c]), nil }
+
+// UnmarshalText reads a name.
+func (c *Color) UnmarshalText(text []byte) error { return parseEnum(c, text) }
+
+// A Date has the marshal methods of its only field.
+type Date struct{ time.Time }
+
+// An Event has the marshal methods of a time, which omit its name.
+type Event struct {
+	time.Time
+
+	Name string
+}
+
+// Settings has only an unmarshal method, which adds a default.
+type Settings struct {
+	Retries int `json:"retries,omitempty"`
+}
+
+// UnmarshalJSON makes a missing number 3.
+func (s *Settings) UnmarshalJSON(data []byte) error {
+	type plain Settings
+	s.Retries = 3
+	return json.Unmarshal(data, (*plain)(s))
+}
+
+// A Record is embedded.
+type Record struct {
+	ID      int64      `json:"id"`
+	Deleted *time.Time `json:"deleted,omitempty"`
+}
+
+// Shadowing hides the ID of its record.
+type Shadowing struct {
+	Record
+
+	ID string `json:"id"`
+}
+
+// A Model has what the rows of a database usually do, and hides nothing from JSON.
+type Model struct {
+	*Record
+
+	Status   Status          `json:"status,omitempty"`
+	Colors   []Color         `json:"colors"`
+	Due      Date            `json:"due,omitzero"`
+	Price    json.Number     `json:"price"`
+	Extra    json.RawMessage `json:"extra,omitempty"`
+	Tags     *[]string       `json:"tags,omitempty"`
+	Settings Settings        `json:"settings"`
 }
 
 // An ID is an array whose text preserves it, like a UUID.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/big"
 	"math/rand/v2"
+	"net"
 	"net/netip"
 	"net/url"
 	"reflect"
@@ -12,20 +13,32 @@ import (
 	"time"
 )
 
-// opaque returns a random value of a type whose fields are not accessible, or nil for other types.
+// opaque returns a random value of a type whose parts are not accessible or not arbitrary, or nil for other types.
 func opaque(r *rand.Rand, t reflect.Type) any {
 	switch t {
 	case reflect.TypeFor[Time]():
-		return time.Unix(0, r.Int64()).UTC()
+		return time.Unix(0, r.Int64()).In(oneOf(r, time.UTC, time.FixedZone("", -9000)))
 	case reflect.TypeFor[BigInt]():
 		return *new(big.Int).Lsh(big.NewInt(r.Int64()), 40)
 	case reflect.TypeFor[URL]():
 		return url.URL{Scheme: "https", User: url.UserPassword("ada", fmt.Sprint(r.Int())), Host: "example.com"}
 	case reflect.TypeFor[Addr]():
 		return netip.AddrFrom4([4]byte{10, 0, 0, byte(r.Int())})
+	case reflect.TypeFor[IP]():
+		return oneOf(r, net.IPv4(10, 0, 0, byte(r.Int())), net.ParseIP("2001:db8::1"))
+	case reflect.TypeFor[RawMessage]():
+		return RawMessage(oneOf(r, "", "null", " null\n", `{"a":1}`, `{"b": [1, 2], "a": "<\u00fc>"}`, "1.0", "1E+2", "-0", "[]\n", "\t\"a\"\r\n", `"text"`))
+	case reflect.TypeFor[Number]():
+		return oneOf[Number](r, "0", "-12", "1.50", "1e3", "123456789012345678901234567890")
+	case reflect.TypeFor[Status]():
+		return oneOf[Status](r, 1, 2)
+	case reflect.TypeFor[Color]():
+		return oneOf[Color](r, 1, 2)
 	}
 	return nil
 }
+
+func oneOf[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
 
 // parts returns the fields of a struct other than locks, or the elements of a list.
 func parts(v reflect.Value) (list []reflect.Value) {
@@ -54,14 +67,14 @@ func random(r *rand.Rand, t reflect.Type, depth int) reflect.Value {
 	return v
 }
 
-// dynamic returns a value that an exact call allows in an any, which excludes a nil list or map. Half of them are lists
+// dynamic returns a value that a generated client allows in an any, which excludes a nil list or map. Half of them are lists
 // and maps, because a method can change the caller's value only through those.
 func dynamic(r *rand.Rand, depth int) reflect.Value {
 	examples := []any{false, "", int64(0), 0.0}
 	if r.IntN(2) == 0 {
 		examples = []any{[]any{}, map[string]any{}}
 	}
-	example := reflect.ValueOf(examples[r.IntN(len(examples))])
+	example := reflect.ValueOf(oneOf(r, examples...))
 	if v := random(r, example.Type(), depth); !v.IsZero() {
 		return v
 	}
@@ -83,13 +96,13 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 	case kind == reflect.Bool:
 		v.SetBool(true)
 	case kind == reflect.String:
-		v.SetString([]string{"a", "*", "ü.<b>", "1"}[r.IntN(4)])
+		v.SetString(oneOf(r, "a", "*", "ü.<b>", "1", "null", `"q"`, "a,\t\r\n"))
 	case v.CanInt():
 		v.SetInt(int64(r.Uint64()) >> (64 - t.Bits()))
 	case v.CanUint():
 		v.SetUint(r.Uint64() >> (64 - t.Bits()))
 	case v.CanFloat():
-		v.SetFloat([]float64{1, -0.1, 1e30}[r.IntN(3)])
+		v.SetFloat(oneOf(r, 1, -0.1, 1e30))
 	case kind == reflect.Interface:
 		v.Set(dynamic(r, depth))
 	case kind == reflect.Pointer:
@@ -131,6 +144,9 @@ func edit(r *rand.Rand, v reflect.Value) {
 	case reflect.Map:
 		editEntries(r, v)
 	case reflect.Struct, reflect.Slice, reflect.Array:
+		if v.Kind() == reflect.Slice { // this writes only to a copy, unless the slice has gained capacity on its way
+			reflect.Append(v, reflect.Zero(v.Type().Elem())).Index(0).SetZero()
+		}
 		if v.Kind() == reflect.Slice && r.IntN(2) == 0 && rearrange(r, v) {
 			return
 		}
@@ -169,6 +185,7 @@ func rearrange(r *rand.Rand, v reflect.Value) (done bool) {
 	}
 	if v.CanSet() && r.IntN(2) == 0 {
 		v.Set(reflect.Append(v, random(r, elem, 3)))
+		v.SetCap(v.Len())
 	}
 	r.Shuffle(v.Len(), reflect.Swapper(v.Interface()))
 	return elem.Kind() == reflect.Struct
