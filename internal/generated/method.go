@@ -25,6 +25,9 @@ type Method struct {
 	// Changes reports whether changes to any argument return to the caller.
 	Changes bool
 
+	// RefusesOutdated reports whether callers of the previous release must be refused; see outdated.go.
+	RefusesOutdated bool
+
 	// Stale is the error of calls and registrations if the types have changed in a way that the generator must see.
 	Stale error
 
@@ -36,13 +39,15 @@ type Method struct {
 
 // Complete computes the rest of m from its name, type, names and Changes. form is that of its interface.
 func (m *Method) Complete(form *Form) {
-	hidden, err := form.inspect(slices.AppendSeq(slices.Collect(m.Type.Ins()), m.Type.Outs())...)
+	types := slices.AppendSeq(slices.Collect(m.Type.Ins()), m.Type.Outs())
+	hidden, err := form.inspect(types...)
 	if m.Form, m.Hidden = form, hidden; !hidden { // a value that only stands for an argument must not reveal more than that could
 		m.Form = NewForm(nil, form.accept)
 	}
 	if err != nil {
 		m.MarkStale(err)
 	}
+	m.RefusesOutdated = m.Hidden || m.mayConfuseOutdated(types)
 	m.Description, m.ofClient = m.describe(m.Returned), m.describe(m.Results)
 }
 

@@ -19,7 +19,9 @@ func (r *Request) hasCommandOptions() bool {
 	return false
 }
 
-func (c *Command) hasTLVs() bool { return c.Options != nil || c.Method != "" || c.Trusted }
+func (c *Command) hasTLVs() bool {
+	return c.Options != nil || c.Method != "" || c.Trusted || c.Outdated
+}
 
 // commandOptions codes the options of cmd as TLVs. Their tags are even, because ignoring an option would be incorrect. The
 // exception is "defaults": a node that ignores those fails only if a field is omitted.

@@ -28,6 +28,9 @@ var (
 // dialed node are checked regardless.
 var requiredOfNodes = slices.Concat(ClientFeatures, []string{"input", "chain", "authorized-chain", "resend", "via"})
 
+// IsOutdated reports whether the sender of h, which may be nil, runs the previous release.
+func (h *Hello) IsOutdated() bool { return h != nil && !slices.Contains(h.Versions, currentVersion) }
+
 // CheckVersion returns an error unless the sender of h speaks the same protocol as this process. Both ends may log
 // the error, so it names the side to upgrade.
 func (h *Hello) CheckVersion() *rpcerr.Error {

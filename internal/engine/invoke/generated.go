@@ -19,9 +19,10 @@ func (c *Call) checkGenerated() *rpcerr.Error {
 		}
 		return nil
 	}
-	if headers := c.job.Request.Headers; headers["mpreg.call.output"]+headers["mpreg.call.bare"] != "" {
+	headers := c.job.Request.Headers
+	if m.RefusesOutdated && c.job.IsOutdated(c.cmd) || headers["mpreg.call.output"]+headers["mpreg.call.bare"] != "" {
 		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo,
-			`the caller's generated code expects mirror types; run "go generate" for it, as docs/UPGRADING.md describes`)
+			"the caller or a node on its way runs the previous release, whose generated code may use other forms; see docs/UPGRADING.md")
 	}
 	if m.Hidden && !c.job.Trusts(c.cmd) && !c.grantsHiddenFields() {
 		return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
