@@ -15,7 +15,7 @@ const firstServicesPage = "docs/getting-started/first-services.md"
 // fileHeader matches the start of a file of that tutorial, whose first line is its name.
 var fileHeader = regexp.MustCompile(`^// (\w+\.go)\npackage main\n`)
 
-// TestFirstServices follows the tutorial from an empty directory to its call graph.
+// TestFirstServices follows the tutorial from an empty directory to its callers in other languages.
 func TestFirstServices(t *testing.T) {
 	testkit.SkipIfShort(t, "builds of the manual's programs")
 	page := onFreePorts(t, read(t, firstServicesPage), "ws")
@@ -27,7 +27,10 @@ func TestFirstServices(t *testing.T) {
 	}
 	declare := page.section(t, "Declare the services")
 	save(declare)
-	compile(t, strings.Replace(declare.block(t, "sh"), "go mod tidy", "go list -deps . tool", 1)) // see enterModule
+	compile(t, "go list -deps . tool; go tool mpreggen -h") // see enterModule; the next command has a time limit
+	command, refusal, _ := strings.Cut(strings.TrimPrefix(declare.block(t, "console"), "$ "), "\n")
+	wantCommand(t, "! "+command+" 2>&1", refusal)
+	generate(t, declare)
 	save(page)
 	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -vet=off")                  // it would analyze all dependencies first
 	compile(t, "go build -ldflags=-s -o bin/shop; go test -c -o bin/test") // so that the page's go test has little left to build
@@ -42,6 +45,18 @@ func TestFirstServices(t *testing.T) {
 	extendBuy(t, graph)
 	compile(t, "go build -ldflags=-s -o bin/new; mv bin/new bin/shop") // the services still run the old file
 	session(t, graph)
+
+	others := page.section(t, "Call from curl and Python")
+	session(t, others)
+	script := example{others, others.block(t, "python"), "buy.py"}
+	testkit.Must(t, os.WriteFile(script.file, []byte(script.code), 0o600))
+	t.Run("Python", func(t *testing.T) { script.wantOutput(t, testkit.Python(t)) })
+}
+
+// generate runs the shell commands of the section that declares the services.
+func generate(t *testing.T, declare document) {
+	t.Helper()
+	compile(t, strings.Replace(strings.Join(declare.blocks("sh"), "\n"), "go mod tidy", "go list -deps . tool", 1)) // see enterModule
 }
 
 // extendBuy adds the line that section names to the function buy, which ends main.go.

@@ -27,8 +27,9 @@ func TestKubernetesTutorialBuilds(t *testing.T) {
 			testkit.Must(t, os.WriteFile(fileHeader.FindStringSubmatch(block)[1], []byte(block), 0o600))
 		}
 	}
-	save(first.section(t, "Declare the services"))
-	compile(t, "go list -deps . tool; go generate") // see enterModule
+	declare := first.section(t, "Declare the services")
+	save(declare)
+	generate(t, declare)
 	save(first)
 	save(additions)
 	compile(t, "go build -ldflags=-s -o bin/shop")

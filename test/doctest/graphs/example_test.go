@@ -106,12 +106,41 @@ func Example_otherFunctions() {
 	r := mpreg.NewRequest()
 
 	show := TicketsShow.Add(r, ShowID(1))
-	poster := r.Add("poster", show.Field("result"))
+	poster := r.Add("poster", show)
 
 	resp, err := client.Do(ctx, r)
 	check(err)
 	fmt.Println(mpreg.Get[string](resp, poster))
 	// Output: Tonight: Tosca <nil>
+}
+
+type library struct{}
+
+func (library) Join(_ context.Context, member *Member) error {
+	member.ID = 7
+	return nil
+}
+
+func (library) Loans(_ context.Context, memberID int) (open, overdue int, err error) {
+	return memberID, 1, nil
+}
+
+func Example_severalResults() {
+	server, client, stop := serve()
+	defer stop()
+	check(RegisterLibrary(server, library{}))
+	r := mpreg.NewRequest()
+
+	joined := LibraryJoin.Add(r, &Member{Name: "ada"})
+	loans := LibraryLoans.Add(r, joined.Field("id"))
+
+	resp, err := client.Do(ctx, r.Return(joined))
+	check(err)
+	fmt.Println(mpreg.Get[*Member](resp, joined))
+	fmt.Println(mpreg.Get[struct{ Open, Overdue int }](resp, loans))
+	// Output:
+	// &{7 ada} <nil>
+	// {7 1} <nil>
 }
 
 // index has one hit for each query, or fails if it has no name.
@@ -153,10 +182,11 @@ func Example_atEach() {
 	server, client, stop := serve()
 	defer stop()
 	check(RegisterIndex(server, index("books/"), "shard=0", "shard=1"))
+	check(RegisterPages(server, pages{}))
 
 	r := mpreg.NewRequest()
 	hits := IndexSearch.Add(r, "go").AtEach("shard=*").RequireShards(2) // one call per shard
-	best := IndexRank.Add(r, hits)                                      // receives the list of results
+	best := PagesMerge.Add(r, hits)                                     // receives the list of results
 	resp, err := client.Do(ctx, r)
 
 	check(err)
@@ -199,6 +229,10 @@ type pages struct{}
 func (pages) Ads(ctx context.Context, _ string) ([]string, error) {
 	<-ctx.Done()
 	return nil, ctx.Err()
+}
+
+func (pages) Merge(_ context.Context, hits [][]string) ([]string, error) {
+	return slices.Concat(hits...), nil
 }
 
 func (pages) Render(_ context.Context, hits, ads []string) (string, error) {

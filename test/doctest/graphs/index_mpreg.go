@@ -12,15 +12,17 @@ import (
 )
 
 // IndexRank defines [Index.Rank] for call graphs and checks.
-const IndexRank mpreg.Def[func(ctx context.Context, hits [][]string) (IndexRankOutput, error)] = "index.Rank"
+const IndexRank mpreg.Def[func(ctx context.Context, hits ...[]string) ([]string, error)] = "index.Rank"
 
 // IndexSearch defines [Index.Search] for call graphs and checks.
-const IndexSearch mpreg.Def[func(ctx context.Context, query string) (IndexSearchOutput, error)] = "index.Search"
+const IndexSearch mpreg.Def[func(ctx context.Context, query string) ([]string, error)] = "index.Search"
 
-func init() {
-	exact.Declare(IndexRank, IndexClient.Rank)
-	exact.Declare(IndexSearch, IndexClient.Search)
-}
+var (
+	_Index_form = exact.NewForm(nil, nil)
+
+	_IndexRank   = exact.NewMethod(IndexRank, Index.Rank, _Index_form, "hits-;result")
+	_IndexSearch = exact.NewMethod(IndexSearch, Index.Search, _Index_form, "query;result")
+)
 
 // RegisterIndex registers the methods of impl with the given locs. For options, use [IndexRegistrar].
 func RegisterIndex(server *mpreg.Server, impl Index, locs ...string) error {
@@ -42,38 +44,26 @@ func (r IndexRegistrar) Register(server *mpreg.Server, impl Index, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(IndexRank, server, impl.Rank, locs, options(r.RankOptions, mpreg.Params("hits"))...),
-		exact.Register(IndexSearch, server, impl.Search, locs, options(r.SearchOptions, mpreg.Params("query"))...),
+		_IndexRank.Register(server, impl.Rank, locs, options(r.RankOptions, mpreg.Params("hits"))...),
+		_IndexSearch.Register(server, impl.Search, locs, options(r.SearchOptions, mpreg.Params("query"))...),
 	)
 }
 
 // IndexClient implements [Index] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type IndexClient []mpreg.CallOption
 
 var _ Index = IndexClient{}
 
 // Rank calls [IndexRank].
 func (c IndexClient) Rank(ctx context.Context, hits ...[]string) (result []string, err error) {
-	err = exact.Call(ctx, IndexRank, c, []any{&hits}, &result)
+	err = _IndexRank.Call(ctx, c, []any{&hits}, &result)
 	return result, err
 }
 
 // Search calls [IndexSearch].
 func (c IndexClient) Search(ctx context.Context, query string) (result []string, err error) {
-	err = exact.Call(ctx, IndexSearch, c, []any{&query}, &result)
+	err = _IndexSearch.Call(ctx, c, []any{&query}, &result)
 	return result, err
-}
-
-// IndexRankOutput is the result of [IndexRank].
-type IndexRankOutput struct {
-	Result  []string   `json:"result"`
-	Arg1    [][]string `json:"arg1,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// IndexSearchOutput is the result of [IndexSearch].
-type IndexSearchOutput struct {
-	Result []string `json:"result"`
 }

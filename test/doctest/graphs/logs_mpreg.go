@@ -13,18 +13,23 @@ import (
 )
 
 // LogsCount defines [Logs.Count] for call graphs and checks.
-const LogsCount mpreg.Def[func(ctx context.Context, file string) (LogsCountOutput, error)] = "logs.Count"
+const LogsCount mpreg.Def[func(ctx context.Context, file string) (int, error)] = "logs.Count"
 
 // LogsList defines [Logs.List] for call graphs and checks.
-const LogsList mpreg.Def[func(ctx context.Context) (LogsListOutput, error)] = "logs.List"
+const LogsList mpreg.Def[func(ctx context.Context) ([]string, error)] = "logs.List"
 
 // LogsSum defines [Logs.Sum] for call graphs and checks.
-const LogsSum mpreg.Def[func(ctx context.Context, counts func(yield func(int, error) bool)) (LogsSumOutput, error)] = "logs.Sum"
+const LogsSum mpreg.Def[func(ctx context.Context, counts iter.Seq2[int, error]) (int, error)] = "logs.Sum"
+
+var (
+	_Logs_form = exact.NewForm(nil, nil)
+
+	_LogsCount = exact.NewMethod(LogsCount, Logs.Count, _Logs_form, "file;result")
+	_LogsList  = exact.NewMethod(LogsList, Logs.List, _Logs_form, ";result")
+	_LogsSum   = exact.NewMethod(LogsSum, Logs.Sum, _Logs_form, "counts;result")
+)
 
 func init() {
-	exact.Declare(LogsCount, LogsClient.Count)
-	exact.Declare(LogsList, LogsClient.List)
-	exact.Declare(LogsSum, LogsClient.Sum)
 	exact.DeclareItem[int]()
 }
 
@@ -49,48 +54,33 @@ func (r LogsRegistrar) Register(server *mpreg.Server, impl Logs, locs ...string)
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(LogsCount, server, impl.Count, locs, options(r.CountOptions, mpreg.Params("file"))...),
-		exact.Register(LogsList, server, impl.List, locs, options(r.ListOptions)...),
-		exact.Register(LogsSum, server, impl.Sum, locs, options(r.SumOptions, mpreg.Params("counts"))...),
+		_LogsCount.Register(server, impl.Count, locs, options(r.CountOptions, mpreg.Params("file"))...),
+		_LogsList.Register(server, impl.List, locs, options(r.ListOptions)...),
+		_LogsSum.Register(server, impl.Sum, locs, options(r.SumOptions, mpreg.Params("counts"))...),
 	)
 }
 
 // LogsClient implements [Logs] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type LogsClient []mpreg.CallOption
 
 var _ Logs = LogsClient{}
 
 // Count calls [LogsCount].
 func (c LogsClient) Count(ctx context.Context, file string) (result int, err error) {
-	err = exact.Call(ctx, LogsCount, c, []any{&file}, &result)
+	err = _LogsCount.Call(ctx, c, []any{&file}, &result)
 	return result, err
 }
 
 // List calls [LogsList].
 func (c LogsClient) List(ctx context.Context) (result []string, err error) {
-	err = exact.Call(ctx, LogsList, c, nil, &result)
+	err = _LogsList.Call(ctx, c, nil, &result)
 	return result, err
 }
 
 // Sum calls [LogsSum].
 func (c LogsClient) Sum(ctx context.Context, counts iter.Seq2[int, error]) (result int, err error) {
-	err = exact.Call(ctx, LogsSum, c, []any{&counts}, &result)
+	err = _LogsSum.Call(ctx, c, []any{&counts}, &result)
 	return result, err
-}
-
-// LogsCountOutput is the result of [LogsCount].
-type LogsCountOutput struct {
-	Result int `json:"result"`
-}
-
-// LogsListOutput is the result of [LogsList].
-type LogsListOutput struct {
-	Result []string `json:"result"`
-}
-
-// LogsSumOutput is the result of [LogsSum].
-type LogsSumOutput struct {
-	Result int `json:"result"`
 }

@@ -12,15 +12,21 @@ import (
 )
 
 // PagesAds defines [Pages.Ads] for call graphs and checks.
-const PagesAds mpreg.Def[func(ctx context.Context, query string) (PagesAdsOutput, error)] = "pages.Ads"
+const PagesAds mpreg.Def[func(ctx context.Context, query string) ([]string, error)] = "pages.Ads"
+
+// PagesMerge defines [Pages.Merge] for call graphs and checks.
+const PagesMerge mpreg.Def[func(ctx context.Context, hits [][]string) ([]string, error)] = "pages.Merge"
 
 // PagesRender defines [Pages.Render] for call graphs and checks.
-const PagesRender mpreg.Def[func(ctx context.Context, hits []string, ads []string) (PagesRenderOutput, error)] = "pages.Render"
+const PagesRender mpreg.Def[func(ctx context.Context, hits []string, ads []string) (string, error)] = "pages.Render"
 
-func init() {
-	exact.Declare(PagesAds, PagesClient.Ads)
-	exact.Declare(PagesRender, PagesClient.Render)
-}
+var (
+	_Pages_form = exact.NewForm(nil, nil)
+
+	_PagesAds    = exact.NewMethod(PagesAds, Pages.Ads, _Pages_form, "query;result")
+	_PagesMerge  = exact.NewMethod(PagesMerge, Pages.Merge, _Pages_form, "hits-;result")
+	_PagesRender = exact.NewMethod(PagesRender, Pages.Render, _Pages_form, "hits-,ads-;result")
+)
 
 // RegisterPages registers the methods of impl with the given locs. For options, use [PagesRegistrar].
 func RegisterPages(server *mpreg.Server, impl Pages, locs ...string) error {
@@ -33,6 +39,7 @@ type PagesRegistrar struct {
 	Options []mpreg.FuncOption
 
 	AdsOptions    []mpreg.FuncOption
+	MergeOptions  []mpreg.FuncOption
 	RenderOptions []mpreg.FuncOption
 }
 
@@ -42,39 +49,33 @@ func (r PagesRegistrar) Register(server *mpreg.Server, impl Pages, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(PagesAds, server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),
-		exact.Register(PagesRender, server, impl.Render, locs, options(r.RenderOptions, mpreg.Params("hits", "ads"))...),
+		_PagesAds.Register(server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),
+		_PagesMerge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("hits"))...),
+		_PagesRender.Register(server, impl.Render, locs, options(r.RenderOptions, mpreg.Params("hits", "ads"))...),
 	)
 }
 
 // PagesClient implements [Pages] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type PagesClient []mpreg.CallOption
 
 var _ Pages = PagesClient{}
 
 // Ads calls [PagesAds].
 func (c PagesClient) Ads(ctx context.Context, query string) (result []string, err error) {
-	err = exact.Call(ctx, PagesAds, c, []any{&query}, &result)
+	err = _PagesAds.Call(ctx, c, []any{&query}, &result)
+	return result, err
+}
+
+// Merge calls [PagesMerge].
+func (c PagesClient) Merge(ctx context.Context, hits [][]string) (result []string, err error) {
+	err = _PagesMerge.Call(ctx, c, []any{&hits}, &result)
 	return result, err
 }
 
 // Render calls [PagesRender].
 func (c PagesClient) Render(ctx context.Context, hits []string, ads []string) (result string, err error) {
-	err = exact.Call(ctx, PagesRender, c, []any{&hits, &ads}, &result)
+	err = _PagesRender.Call(ctx, c, []any{&hits, &ads}, &result)
 	return result, err
-}
-
-// PagesAdsOutput is the result of [PagesAds].
-type PagesAdsOutput struct {
-	Result []string `json:"result"`
-}
-
-// PagesRenderOutput is the result of [PagesRender].
-type PagesRenderOutput struct {
-	Result  string     `json:"result"`
-	Arg1    []string   `json:"arg1,omitzero"`
-	Arg2    []string   `json:"arg2,omitzero"`
-	Changed [][]string `json:"changed,omitzero"`
 }

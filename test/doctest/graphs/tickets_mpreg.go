@@ -12,23 +12,25 @@ import (
 )
 
 // TicketsBook defines [Tickets.Book] for call graphs and checks.
-const TicketsBook mpreg.Def[func(ctx context.Context, order TicketsOrderMirror) (TicketsBookOutput, error)] = "tickets.Book"
+const TicketsBook mpreg.Def[func(ctx context.Context, order Order) (Booking, error)] = "tickets.Book"
 
 // TicketsMine defines [Tickets.Mine] for call graphs and checks.
-const TicketsMine mpreg.Def[func(ctx context.Context) (TicketsMineOutput, error)] = "tickets.Mine"
+const TicketsMine mpreg.Def[func(ctx context.Context) ([]Booking, error)] = "tickets.Mine"
 
 // TicketsNext defines [Tickets.Next] for call graphs and checks.
-const TicketsNext mpreg.Def[func(ctx context.Context) (TicketsNextOutput, error)] = "tickets.Next"
+const TicketsNext mpreg.Def[func(ctx context.Context) (ShowID, error)] = "tickets.Next"
 
 // TicketsShow defines [Tickets.Show] for call graphs and checks.
-const TicketsShow mpreg.Def[func(ctx context.Context, id ShowID) (TicketsShowOutput, error)] = "tickets.Show"
+const TicketsShow mpreg.Def[func(ctx context.Context, id ShowID) (Show, error)] = "tickets.Show"
 
-func init() {
-	exact.Declare(TicketsBook, TicketsClient.Book)
-	exact.Declare(TicketsMine, TicketsClient.Mine)
-	exact.Declare(TicketsNext, TicketsClient.Next)
-	exact.Declare(TicketsShow, TicketsClient.Show)
-}
+var (
+	_Tickets_form = exact.NewForm(nil, nil)
+
+	_TicketsBook = exact.NewMethod(TicketsBook, Tickets.Book, _Tickets_form, "order;result")
+	_TicketsMine = exact.NewMethod(TicketsMine, Tickets.Mine, _Tickets_form, ";result")
+	_TicketsNext = exact.NewMethod(TicketsNext, Tickets.Next, _Tickets_form, ";result")
+	_TicketsShow = exact.NewMethod(TicketsShow, Tickets.Show, _Tickets_form, "id;result")
+)
 
 // RegisterTickets registers the methods of impl with the given locs. For options, use [TicketsRegistrar].
 func RegisterTickets(server *mpreg.Server, impl Tickets, locs ...string) error {
@@ -52,126 +54,40 @@ func (r TicketsRegistrar) Register(server *mpreg.Server, impl Tickets, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(TicketsBook, server, impl.Book, locs, options(r.BookOptions, mpreg.Params("order"))...),
-		exact.Register(TicketsMine, server, impl.Mine, locs, options(r.MineOptions)...),
-		exact.Register(TicketsNext, server, impl.Next, locs, options(r.NextOptions)...),
-		exact.Register(TicketsShow, server, impl.Show, locs, options(r.ShowOptions, mpreg.Params("id"))...),
+		_TicketsBook.Register(server, impl.Book, locs, options(r.BookOptions, mpreg.Params("order"))...),
+		_TicketsMine.Register(server, impl.Mine, locs, options(r.MineOptions)...),
+		_TicketsNext.Register(server, impl.Next, locs, options(r.NextOptions)...),
+		_TicketsShow.Register(server, impl.Show, locs, options(r.ShowOptions, mpreg.Params("id"))...),
 	)
 }
 
 // TicketsClient implements [Tickets] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type TicketsClient []mpreg.CallOption
 
 var _ Tickets = TicketsClient{}
 
 // Book calls [TicketsBook].
 func (c TicketsClient) Book(ctx context.Context, order Order) (result Booking, err error) {
-	err = exact.Call(ctx, TicketsBook, c, []any{&order}, &result)
+	err = _TicketsBook.Call(ctx, c, []any{&order}, &result)
 	return result, err
 }
 
 // Mine calls [TicketsMine].
 func (c TicketsClient) Mine(ctx context.Context) (result []Booking, err error) {
-	err = exact.Call(ctx, TicketsMine, c, nil, &result)
+	err = _TicketsMine.Call(ctx, c, nil, &result)
 	return result, err
 }
 
 // Next calls [TicketsNext].
 func (c TicketsClient) Next(ctx context.Context) (result ShowID, err error) {
-	err = exact.Call(ctx, TicketsNext, c, nil, &result)
+	err = _TicketsNext.Call(ctx, c, nil, &result)
 	return result, err
 }
 
 // Show calls [TicketsShow].
 func (c TicketsClient) Show(ctx context.Context, id ShowID) (result Show, err error) {
-	err = exact.Call(ctx, TicketsShow, c, []any{&id}, &result)
+	err = _TicketsShow.Call(ctx, c, []any{&id}, &result)
 	return result, err
-}
-
-// TicketsBookOutput is the result of [TicketsBook].
-type TicketsBookOutput struct {
-	Result  TicketsBookingMirror `json:"result"`
-	Arg1    TicketsOrderMirror   `json:"arg1,omitzero"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// TicketsMineOutput is the result of [TicketsMine].
-type TicketsMineOutput struct {
-	Result []TicketsBookingMirror `json:"result"`
-}
-
-// TicketsNextOutput is the result of [TicketsNext].
-type TicketsNextOutput struct {
-	Result ShowID `json:"result"`
-}
-
-// TicketsShowOutput is the result of [TicketsShow].
-type TicketsShowOutput struct {
-	Result TicketsShowMirror `json:"result"`
-}
-
-// TicketsBookingMirror is the form in which graphs.Booking is sent.
-type TicketsBookingMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/doctest/graphs.Booking"`
-	Show  ShowID   `json:"show_id"`
-	Seats int      `json:"seats,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *TicketsBookingMirror) CopyFrom(v *Booking) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *TicketsBookingMirror) CopyTo(v *Booking) error { return exact.FromMirror(v, m) }
-
-// TicketsOrderMirror is the form in which graphs.Order is sent.
-type TicketsOrderMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/doctest/graphs.Order"`
-	Show  ShowID   `json:"show_id"`
-	Seats int      `json:"seats"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *TicketsOrderMirror) CopyFrom(v *Order) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *TicketsOrderMirror) CopyTo(v *Order) error { return exact.FromMirror(v, m) }
-
-// TicketsShowMirror is the form in which graphs.Show is sent.
-type TicketsShowMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/doctest/graphs.Show"`
-	Title string   `json:"Title"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *TicketsShowMirror) CopyFrom(v *Show) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *TicketsShowMirror) CopyTo(v *Show) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Booking) {
-	_ = (*struct {
-		Show  ShowID
-		Seats int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Order) {
-	_ = (*struct {
-		Show  ShowID
-		Seats int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Show) {
-	_ = (*struct{ Title string })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *ShowID) {
-	_ = (*int)(runGoGenerate) // run "go generate"
 }
