@@ -36,7 +36,8 @@ func Propagate(e *rpcerr.Error, err error) *rpcerr.Error {
 		out.Message = noMessage
 	}
 	if e.Function != "" {
-		if out.Message == e.Message && needsCallName(e) {
+		// A generated client returns an error with only the message, which must stay the text of its method.
+		if out.Message == e.Message && needsCallName(e) && err.Error() != e.Message {
 			out.Message = withCallName(e)
 		}
 		out.Details = e.WithoutRepeats().CauseDetails() // Carrying lists them again

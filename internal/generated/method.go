@@ -85,7 +85,8 @@ func (m *Method) ConflictWith(description string) string {
 	if len(parts) < 3 {
 		return "the caller describes it in an unknown way"
 	}
-	for i, name := range SplitNames(parts[0]) {
+	params := SplitNames(parts[0])
+	for i, name := range params {
 		if at := slices.Index(m.Params, name); at >= 0 && at != i {
 			return "the parameter " + name + " has moved"
 		}
@@ -96,7 +97,9 @@ func (m *Method) ConflictWith(description string) string {
 	}
 	isLost := func(name string) bool { return !slices.Contains(own, name) }
 	isShifted := len(own) != len(wanted) && slices.ContainsFunc(wanted, isUnnamed)
-	if len(wanted) == 1 && len(own) != 1 || len(wanted) > 1 && (isShifted || slices.ContainsFunc(wanted, isLost)) {
+	// A single result may be renamed, but a returned argument must not stand for another, or for a result.
+	isOther := len(wanted) == 1 && (len(own) != 1 || slices.Index(params, wanted[0]) != slices.Index(m.Params, own[0]))
+	if isOther || len(wanted) > 1 && (isShifted || slices.ContainsFunc(wanted, isLost)) {
 		return "the results are (" + strings.Join(own, ", ") + "), and not (" + strings.Join(wanted, ", ") + ")"
 	}
 	return ""

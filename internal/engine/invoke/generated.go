@@ -3,6 +3,7 @@ package invoke
 import (
 	"slices"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
@@ -40,10 +41,5 @@ func (c *Call) grantsHiddenFields() bool {
 	return slices.Contains(c.fn.Grantees, "*") || name != "" && slices.Contains(c.fn.Grantees, name)
 }
 
-// Changes returns what the latest attempt on this node has changed in the arguments; see [wire.Response.Changes].
-func (c *Call) Changes() string {
-	if changes := c.changes.Load(); changes != nil {
-		return *changes
-	}
-	return ""
-}
+// Changes returns what the attempt on this node with that result has changed in the arguments; see [wire.Response.Changes].
+func (c *Call) Changes(result codec.Value) string { return c.changes.Of(result.Bytes()) }
