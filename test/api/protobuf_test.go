@@ -19,7 +19,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
 	"github.com/mpreg/mpreg/mpregtest"
@@ -171,16 +170,6 @@ func TestReferenceIntoUnknownCodec(t *testing.T) {
 			_, err := c.Node(1).Client(custom).Do(t.Context(), r)
 			wantErrorText(t, err, `unknown codec "binary"`)
 		})
-	}
-}
-
-// A message has internal state, which a copy would corrupt. This test is not beside internal/mirror, because "go mod tidy"
-// would then download protobuf for every program that imports mpreg.
-func TestMirrorSharesMessage(t *testing.T) {
-	message := &timestamppb.Timestamp{Seconds: 1}
-	var mirrored *timestamppb.Timestamp
-	if err := exact.ToMirror(&mirrored, &message); mirrored != message || err != nil {
-		t.Errorf("got %p and %v, want the message at %p", mirrored, err, message)
 	}
 }
 

@@ -8,13 +8,21 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/exact"
 )
 
 // AccountsLoad defines [Accounts.Load] for call graphs and checks.
-const AccountsLoad mpreg.Def[func(ctx context.Context, id int) (*Account, error)] = "servicetest.Accounts.Load"
+const AccountsLoad mpreg.Def[func(ctx context.Context, id int) (*Account, error)] = "accounts.Load"
 
 // AccountsSave defines [Accounts.Save] for call graphs and checks.
-const AccountsSave mpreg.Def[func(ctx context.Context, id int, record *Account) error] = "servicetest.Accounts.Save"
+const AccountsSave mpreg.Def[func(ctx context.Context, id int, record *Account) error] = "accounts.Save"
+
+var (
+	_Accounts_form = exact.NewForm(nil, nil)
+
+	_AccountsLoad = exact.NewMethod(AccountsLoad, Accounts.Load, _Accounts_form, "id;result")
+	_AccountsSave = exact.NewMethod(AccountsSave, Accounts.Save, _Accounts_form, "id,record-;")
+)
 
 // RegisterAccounts registers the methods of impl with the given locs. For options, use [AccountsRegistrar].
 func RegisterAccounts(server *mpreg.Server, impl Accounts, locs ...string) error {
@@ -36,25 +44,28 @@ func (r AccountsRegistrar) Register(server *mpreg.Server, impl Accounts, locs ..
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		AccountsLoad.Register(server, impl.Load, locs, options(r.LoadOptions, mpreg.Params("id"),
+		_AccountsLoad.Register(server, impl.Load, locs, options(r.LoadOptions, mpreg.Params("id"),
 			mpreg.Doc("Load returns a record."))...),
-		AccountsSave.Register(server, impl.Save, locs, options(r.SaveOptions, mpreg.Params("id_", "record"),
+		_AccountsSave.Register(server, impl.Save, locs, options(r.SaveOptions, mpreg.Params("id_", "record"),
 			mpreg.Doc("Save replaces a record, or deletes it if record is nil."))...),
 	)
 }
 
 // AccountsClient implements [Accounts] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type AccountsClient []mpreg.CallOption
 
 var _ Accounts = AccountsClient{}
 
 // Load calls [AccountsLoad].
-func (c AccountsClient) Load(ctx context.Context, id int) (*Account, error) {
-	return AccountsLoad.Bind(mpreg.FromContext(ctx), c...)(ctx, id)
+func (c AccountsClient) Load(ctx context.Context, id int) (result *Account, err error) {
+	err = _AccountsLoad.Call(ctx, c, []any{&id}, &result)
+	return result, err
 }
 
 // Save calls [AccountsSave].
-func (c AccountsClient) Save(ctx context.Context, id int, record *Account) error {
-	return AccountsSave.Bind(mpreg.FromContext(ctx), c...)(ctx, id, record)
+func (c AccountsClient) Save(ctx context.Context, id int, record *Account) (err error) {
+	err = _AccountsSave.Call(ctx, c, []any{&id, &record})
+	return err
 }

@@ -7,8 +7,10 @@ import (
 	clock "time"
 )
 
-//go:generate go tool mpreggen Accounts Bank
-//mpreggen:accept Accounts.Save Sample.hidden
+//go:generate go tool mpreggen -prefix accounts Accounts
+//go:generate go tool mpreggen -prefix bank Bank
+//mpreggen:readonly Accounts Bank
+//mpreggen:accept Sample.hidden
 
 // A Repository stores records by ID.
 type Repository[T any] interface {
@@ -44,7 +46,7 @@ type Bank interface {
 	Echo(ctx context.Context, sample *Sample, rest ...int) (Sample, error)
 }
 
-// A Sample has the fields that do not survive encoding unchanged.
+// A Sample has the fields that plain JSON would change.
 type Sample struct {
 	Omitted []int `json:",omitempty"`
 	Rest    []int

@@ -10,22 +10,37 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/exact"
 )
 
 // BankBalances defines [Bank.Balances] for call graphs and checks.
-const BankBalances mpreg.Def[func(ctx context.Context, ids ...int) iter.Seq2[Money, error]] = "servicetest.Bank.Balances"
+const BankBalances mpreg.Def[func(ctx context.Context, ids ...int) iter.Seq2[Money, error]] = "bank.Balances"
 
 // BankEcho defines [Bank.Echo] for call graphs and checks.
-const BankEcho mpreg.Def[func(ctx context.Context, sample *Sample, rest ...int) (Sample, error)] = "servicetest.Bank.Echo"
+const BankEcho mpreg.Def[func(ctx context.Context, sample *Sample, rest ...int) (Sample, error)] = "bank.Echo"
 
 // BankSum defines [Bank.Sum] for call graphs and checks.
-const BankSum mpreg.Def[func(ctx context.Context, arg1 iter.Seq2[Money, error]) (Money, error)] = "servicetest.Bank.Sum"
+const BankSum mpreg.Def[func(ctx context.Context, arg1 iter.Seq2[Money, error]) (Money, error)] = "bank.Sum"
 
 // BankUpload defines [Bank.Upload] for call graphs and checks.
-const BankUpload mpreg.Def[func(ctx context.Context, arg1 string, body io.Reader) ([]byte, error)] = "servicetest.Bank.Upload"
+const BankUpload mpreg.Def[func(ctx context.Context, arg1 string, body io.Reader) ([]byte, error)] = "bank.Upload"
 
 // BankWithdraw defines [Bank.Withdraw] for call graphs and checks.
-const BankWithdraw mpreg.Def[func(c context.Context, mpreg_ int, amount Money) (Money, error)] = "servicetest.Bank.Withdraw"
+const BankWithdraw mpreg.Def[func(c context.Context, mpreg int, amount Money) (Money, error)] = "bank.Withdraw"
+
+var (
+	_Bank_form = exact.NewForm(nil, []string{"servicetest.Sample.hidden"})
+
+	_BankBalances = exact.NewMethod(BankBalances, Bank.Balances, _Bank_form, "ids-;result")
+	_BankEcho     = exact.NewMethod(BankEcho, Bank.Echo, _Bank_form, "sample-,rest-;result")
+	_BankSum      = exact.NewMethod(BankSum, Bank.Sum, _Bank_form, "arg1;result")
+	_BankUpload   = exact.NewMethod(BankUpload, Bank.Upload, _Bank_form, "arg1,body;result")
+	_BankWithdraw = exact.NewMethod(BankWithdraw, Bank.Withdraw, _Bank_form, "mpreg,amount;left")
+)
+
+func init() {
+	exact.DeclareItem[Money]()
+}
 
 // RegisterBank registers the methods of impl with the given locs. For options, use [BankRegistrar].
 func RegisterBank(server *mpreg.Server, impl Bank, locs ...string) error {
@@ -50,42 +65,48 @@ func (r BankRegistrar) Register(server *mpreg.Server, impl Bank, locs ...string)
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		BankBalances.Register(server, impl.Balances, locs, options(r.BalancesOptions, mpreg.Params("ids"))...),
-		BankEcho.Register(server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("sample", "rest"))...),
-		BankSum.Register(server, impl.Sum, locs, options(r.SumOptions)...),
-		BankUpload.Register(server, impl.Upload, locs, options(r.UploadOptions, mpreg.Params("arg1", "body"))...),
-		BankWithdraw.Register(server, impl.Withdraw, locs, options(r.WithdrawOptions, mpreg.Params("mpreg", "amount"),
+		_BankBalances.Register(server, impl.Balances, locs, options(r.BalancesOptions, mpreg.Params("ids"))...),
+		_BankEcho.Register(server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("sample", "rest"))...),
+		_BankSum.Register(server, impl.Sum, locs, options(r.SumOptions)...),
+		_BankUpload.Register(server, impl.Upload, locs, options(r.UploadOptions, mpreg.Params("arg1", "body"))...),
+		_BankWithdraw.Register(server, impl.Withdraw, locs, options(r.WithdrawOptions, mpreg.Params("mpreg", "amount"),
 			mpreg.Doc("Its names clash with generated ones."))...),
 	)
 }
 
 // BankClient implements [Bank] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type BankClient []mpreg.CallOption
 
 var _ Bank = BankClient{}
 
 // Balances calls [BankBalances].
-func (c BankClient) Balances(ctx context.Context, ids ...int) iter.Seq2[Money, error] {
-	return BankBalances.Bind(mpreg.FromContext(ctx), c...)(ctx, ids...)
+func (c BankClient) Balances(ctx context.Context, ids ...int) (result iter.Seq2[Money, error]) {
+	_ = _BankBalances.Call(ctx, c, []any{&ids}, &result)
+	return result
 }
 
 // Echo calls [BankEcho].
-func (c BankClient) Echo(ctx context.Context, sample *Sample, rest ...int) (Sample, error) {
-	return BankEcho.Bind(mpreg.FromContext(ctx), c...)(ctx, sample, rest...)
+func (c BankClient) Echo(ctx context.Context, sample *Sample, rest ...int) (result Sample, err error) {
+	err = _BankEcho.Call(ctx, c, []any{&sample, &rest}, &result)
+	return result, err
 }
 
 // Sum calls [BankSum].
-func (c BankClient) Sum(ctx context.Context, arg1 iter.Seq2[Money, error]) (Money, error) {
-	return BankSum.Bind(mpreg.FromContext(ctx), c...)(ctx, arg1)
+func (c BankClient) Sum(ctx context.Context, arg1 iter.Seq2[Money, error]) (result Money, err error) {
+	err = _BankSum.Call(ctx, c, []any{&arg1}, &result)
+	return result, err
 }
 
 // Upload calls [BankUpload].
-func (c BankClient) Upload(ctx context.Context, arg1 string, body io.Reader) ([]byte, error) {
-	return BankUpload.Bind(mpreg.FromContext(ctx), c...)(ctx, arg1, body)
+func (c BankClient) Upload(ctx context.Context, arg1 string, body io.Reader) (result []byte, err error) {
+	err = _BankUpload.Call(ctx, c, []any{&arg1, &body}, &result)
+	return result, err
 }
 
 // Withdraw calls [BankWithdraw].
-func (c_ BankClient) Withdraw(c context.Context, mpreg_ int, amount Money) (Money, error) {
-	return BankWithdraw.Bind(mpreg.FromContext(c), c_...)(c, mpreg_, amount)
+func (c_ BankClient) Withdraw(c context.Context, mpreg int, amount Money) (left Money, err error) {
+	err = _BankWithdraw.Call(c, c_, []any{&mpreg, &amount}, &left)
+	return left, err
 }

@@ -4,7 +4,7 @@ import "context"
 
 // Billing is the interface that the manual shows.
 //
-//go:generate go tool mpreggen -exact -prefix billing Billing
+//go:generate go tool mpreggen -prefix billing Billing
 type Billing interface {
 	// Charge bills a customer.
 	Charge(ctx context.Context, customer string, total Money) (Receipt, error)

@@ -46,7 +46,7 @@ func TestContextIsTheSameEverywhere(t *testing.T) {
 	r := mpreg.NewRequest()
 	isolated := BillingCharge.Add(r, "ada", Money(1))
 	plain := r.Add("plain").After(isolated)
-	both := r.Add("echos", isolated.Field("result", "Text"), plain)
+	both := r.Add("echos", isolated.Field("Text"), plain)
 	response, err := server.Client().With(options...).Do(ctx, r)
 	testkit.Must(t, err)
 	if got, err := mpreg.Get[[2]string](response, both); got[0] != want || !strings.HasPrefix(got[1], "caller") {

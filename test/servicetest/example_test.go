@@ -15,7 +15,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// This file has the code of docs/guides/services.md, and that of docs/guides/call-graphs.md for exact interfaces.
+// This file has the code of docs/guides/services.md, and that of docs/guides/call-graphs.md for generated interfaces.
 
 func withClient(server *mpreg.Server, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -131,16 +131,15 @@ func sumOfQuotes(ctx context.Context, client *mpreg.Client) (int, error) {
 func joinedMember(ctx context.Context, client *mpreg.Client) (*Member, error) {
 	r := mpreg.NewRequest()
 	joined := LibraryJoin.Add(r, &Member{Name: "ada"})
-	LibraryMember.Add(r, joined.Field("arg1", "id"))
+	LibraryMember.Add(r, joined.Field("id"))
 	resp, err := client.Do(ctx, r.Return(joined))
 	if err != nil {
 		return nil, err
 	}
-	out, err := mpreg.Get[struct{ Arg1 *Member }](resp, joined)
-	return out.Arg1, err
+	return mpreg.Get[*Member](resp, joined)
 }
 
-func TestExamplesOfExactInterfaces(t *testing.T) {
+func TestExamplesOfGeneratedInterfaces(t *testing.T) {
 	cluster := mpregtest.NewCluster(t, 1, mpregtest.Setup(registerDepot))
 	server := cluster.Node(0).Server()
 	testkit.Must(t, RegisterLibrary(server, library{}))
@@ -150,7 +149,7 @@ func TestExamplesOfExactInterfaces(t *testing.T) {
 	testkit.Must(t, err)
 	wantEqual(t, "the member", []any{member.ID, member.Name}, []any{7, "ada"})
 
-	parcels := ParcelsClient{exact.Via(server.Client()), exact.BareErrors()}
+	parcels := ParcelsClient{exact.Via(server.Client())}
 	_, err = parcels.Get(context.Background(), -1)
 	wantEqual(t, "the error is bare", err == errLost, true)
 }

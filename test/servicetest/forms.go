@@ -8,10 +8,10 @@ import (
 )
 
 //go:generate go tool mpreggen -exact -prefix forms Forms
-//mpreggen:readonly Forms.Echo Forms.Label Forms.Index
-//mpreggen:accept Forms.Split
+//mpreggen:readonly Forms
+//mpreggen:changes Forms.Split
 
-// Forms passes values whose mirrors differ from their public JSON in ways other than those of a [Parcel].
+// Forms passes values that their public JSON would change, in other ways than a [Parcel].
 type Forms interface {
 	Echo(ctx context.Context, form Form) (Form, error)
 	Split(ctx context.Context, form *Form) (Weight, Stage, error)
@@ -43,7 +43,7 @@ func (w Weight) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string]int{"kg": w.Grams / 1000})
 }
 
-// A Cached has a field that exact calls leave behind.
+// A Cached has a field that calls leave behind.
 type Cached struct {
 	Key   string `json:"key"`
 	Cache string `json:"cache" mpreg:"-"`
@@ -65,10 +65,10 @@ type Owner struct {
 // Pets is a list with a name.
 type Pets []Pet
 
-// Tags is a map with a name, which could also hold an output.
+// Tags is a map with a name.
 type Tags map[string]any
 
-// A Link refers to its own type, and has the same mirror as its public JSON.
+// A Link refers to its own type.
 type Link struct {
 	Next []*Link `json:"next"`
 }

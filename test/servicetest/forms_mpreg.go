@@ -4,9 +4,7 @@ package servicetest
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"net/url"
 	"slices"
 
 	"github.com/mpreg/mpreg"
@@ -14,46 +12,44 @@ import (
 )
 
 // FormsAdopt defines [Forms.Adopt] for call graphs and checks.
-const FormsAdopt mpreg.Def[func(ctx context.Context, stage int, pet FormsPetMirror, owner FormsOwnerMirror) (FormsAdoptOutput, error)] = "forms.Adopt"
+const FormsAdopt mpreg.Def[func(ctx context.Context, stage Stage, pet Pet, owner Owner) (Pet, error)] = "forms.Adopt"
 
 // FormsChain defines [Forms.Chain] for call graphs and checks.
-const FormsChain mpreg.Def[func(ctx context.Context, link *FormsLinkMirror) (FormsChainOutput, error)] = "forms.Chain"
+const FormsChain mpreg.Def[func(ctx context.Context, link *Link) (*Link, error)] = "forms.Chain"
 
 // FormsEcho defines [Forms.Echo] for call graphs and checks.
-const FormsEcho mpreg.Def[func(ctx context.Context, form FormsFormMirror) (FormsEchoOutput, error)] = "forms.Echo"
+const FormsEcho mpreg.Def[func(ctx context.Context, form Form) (Form, error)] = "forms.Echo"
 
 // FormsIndex defines [Forms.Index] for call graphs and checks.
-const FormsIndex mpreg.Def[func(ctx context.Context, pets map[string][]FormsPetMirror) (FormsIndexOutput, error)] = "forms.Index"
+const FormsIndex mpreg.Def[func(ctx context.Context, pets map[string]Pets) (map[string]Pets, error)] = "forms.Index"
 
 // FormsLabel defines [Forms.Label] for call graphs and checks.
-const FormsLabel mpreg.Def[func(ctx context.Context, labels *struct {
-	Value map[string]any "json:\"value\""
-}, pet FormsPetMirror) (FormsLabelOutput, error)] = "forms.Label"
+const FormsLabel mpreg.Def[func(ctx context.Context, labels *map[string]any, pet Pet) (string, error)] = "forms.Label"
 
 // FormsPing defines [Forms.Ping] for call graphs and checks.
 const FormsPing mpreg.Def[func(ctx context.Context, n int) error] = "forms.Ping"
 
 // FormsSplit defines [Forms.Split] for call graphs and checks.
-const FormsSplit mpreg.Def[func(ctx context.Context, form *FormsFormMirror) (FormsSplitOutput, error)] = "forms.Split"
+const FormsSplit mpreg.Def[func(ctx context.Context, form *Form) (struct {
+	Result  Weight "json:\"result\""
+	Result2 Stage  "json:\"result2\""
+}, error)] = "forms.Split"
 
 // FormsTags defines [Forms.Tags] for call graphs and checks.
-const FormsTags mpreg.Def[func(ctx context.Context) (FormsTagsOutput, error)] = "forms.Tags"
+const FormsTags mpreg.Def[func(ctx context.Context) (Tags, error)] = "forms.Tags"
 
-func init() {
-	exact.Declare(FormsAdopt, FormsClient.Adopt)
-	exact.Declare(FormsChain, FormsClient.Chain)
-	exact.Declare(FormsEcho, FormsClient.Echo)
-	exact.Declare(FormsIndex, FormsClient.Index)
-	exact.Declare(FormsLabel, FormsClient.Label)
-	exact.Declare(FormsPing, FormsClient.Ping)
-	exact.Declare(FormsSplit, FormsClient.Split)
-	exact.Declare(FormsTags, FormsClient.Tags)
-	exact.DeclareConstants(map[string]Stage{
-		"Delivered": Delivered,
-		"Packed":    Packed,
-		"Shipped":   Shipped,
-	})
-}
+var (
+	_Forms_form = exact.NewForm([]string{"servicetest.Weight"}, nil)
+
+	_FormsAdopt = exact.NewMethod(FormsAdopt, Forms.Adopt, _Forms_form, "stage,pet,owner;result")
+	_FormsChain = exact.NewMethod(FormsChain, Forms.Chain, _Forms_form, "link-;result")
+	_FormsEcho  = exact.NewMethod(FormsEcho, Forms.Echo, _Forms_form, "form-;result")
+	_FormsIndex = exact.NewMethod(FormsIndex, Forms.Index, _Forms_form, "pets-;result")
+	_FormsLabel = exact.NewMethod(FormsLabel, Forms.Label, _Forms_form, "labels-,pet;result")
+	_FormsPing  = exact.NewMethod(FormsPing, Forms.Ping, _Forms_form, "n;")
+	_FormsSplit = exact.NewMethod(FormsSplit, Forms.Split, _Forms_form, "form*;result,result2")
+	_FormsTags  = exact.NewMethod(FormsTags, Forms.Tags, _Forms_form, ";result")
+)
 
 // RegisterForms registers the methods of impl with the given locs. For options, use [FormsRegistrar].
 func RegisterForms(server *mpreg.Server, impl Forms, locs ...string) error {
@@ -81,277 +77,68 @@ func (r FormsRegistrar) Register(server *mpreg.Server, impl Forms, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(FormsAdopt, server, impl.Adopt, locs, options(r.AdoptOptions, mpreg.Params("stage", "pet", "owner"))...),
-		exact.Register(FormsChain, server, impl.Chain, locs, options(r.ChainOptions, mpreg.Params("link"))...),
-		exact.Register(FormsEcho, server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("form"))...),
-		exact.Register(FormsIndex, server, impl.Index, locs, options(r.IndexOptions, mpreg.Params("pets"))...),
-		exact.Register(FormsLabel, server, impl.Label, locs, options(r.LabelOptions, mpreg.Params("labels", "pet"))...),
-		exact.Register(FormsPing, server, impl.Ping, locs, options(r.PingOptions, mpreg.Params("n"))...),
-		exact.Register(FormsSplit, server, impl.Split, locs, options(r.SplitOptions, mpreg.Params("form"))...),
-		exact.Register(FormsTags, server, impl.Tags, locs, options(r.TagsOptions)...),
+		_FormsAdopt.Register(server, impl.Adopt, locs, options(r.AdoptOptions, mpreg.Params("stage", "pet", "owner"))...),
+		_FormsChain.Register(server, impl.Chain, locs, options(r.ChainOptions, mpreg.Params("link"))...),
+		_FormsEcho.Register(server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("form"))...),
+		_FormsIndex.Register(server, impl.Index, locs, options(r.IndexOptions, mpreg.Params("pets"))...),
+		_FormsLabel.Register(server, impl.Label, locs, options(r.LabelOptions, mpreg.Params("labels", "pet"))...),
+		_FormsPing.Register(server, impl.Ping, locs, options(r.PingOptions, mpreg.Params("n"))...),
+		_FormsSplit.Register(server, impl.Split, locs, options(r.SplitOptions, mpreg.Params("form"))...),
+		_FormsTags.Register(server, impl.Tags, locs, options(r.TagsOptions)...),
 	)
 }
 
 // FormsClient implements [Forms] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type FormsClient []mpreg.CallOption
 
 var _ Forms = FormsClient{}
 
 // Adopt calls [FormsAdopt].
 func (c FormsClient) Adopt(ctx context.Context, stage Stage, pet Pet, owner Owner) (result Pet, err error) {
-	err = exact.Call(ctx, FormsAdopt, c, []any{&stage, &pet, &owner}, &result)
+	err = _FormsAdopt.Call(ctx, c, []any{&stage, &pet, &owner}, &result)
 	return result, err
 }
 
 // Chain calls [FormsChain].
 func (c FormsClient) Chain(ctx context.Context, link *Link) (result *Link, err error) {
-	err = exact.Call(ctx, FormsChain, c, []any{&link}, &result)
+	err = _FormsChain.Call(ctx, c, []any{&link}, &result)
 	return result, err
 }
 
 // Echo calls [FormsEcho].
 func (c FormsClient) Echo(ctx context.Context, form Form) (result Form, err error) {
-	err = exact.Call(ctx, FormsEcho, c, []any{&form}, &result)
+	err = _FormsEcho.Call(ctx, c, []any{&form}, &result)
 	return result, err
 }
 
 // Index calls [FormsIndex].
 func (c FormsClient) Index(ctx context.Context, pets map[string]Pets) (result map[string]Pets, err error) {
-	err = exact.Call(ctx, FormsIndex, c, []any{&pets}, &result)
+	err = _FormsIndex.Call(ctx, c, []any{&pets}, &result)
 	return result, err
 }
 
 // Label calls [FormsLabel].
 func (c FormsClient) Label(ctx context.Context, labels *map[string]any, pet Pet) (result string, err error) {
-	err = exact.Call(ctx, FormsLabel, c, []any{&labels, &pet}, &result)
+	err = _FormsLabel.Call(ctx, c, []any{&labels, &pet}, &result)
 	return result, err
 }
 
 // Ping calls [FormsPing].
 func (c FormsClient) Ping(ctx context.Context, n int) (err error) {
-	err = exact.Call(ctx, FormsPing, c, []any{&n})
+	err = _FormsPing.Call(ctx, c, []any{&n})
 	return err
 }
 
 // Split calls [FormsSplit].
 func (c FormsClient) Split(ctx context.Context, form *Form) (result Weight, result2 Stage, err error) {
-	err = exact.Call(ctx, FormsSplit, c, []any{&form}, &result, &result2)
+	err = _FormsSplit.Call(ctx, c, []any{&form}, &result, &result2)
 	return result, result2, err
 }
 
 // Tags calls [FormsTags].
 func (c FormsClient) Tags(ctx context.Context) (result Tags, err error) {
-	err = exact.Call(ctx, FormsTags, c, nil, &result)
+	err = _FormsTags.Call(ctx, c, nil, &result)
 	return result, err
-}
-
-// FormsAdoptOutput is the result of [FormsAdopt].
-type FormsAdoptOutput struct {
-	Result  FormsPetMirror   `json:"result"`
-	Arg2    FormsPetMirror   `json:"arg2,omitzero"`
-	Arg3    FormsOwnerMirror `json:"arg3,omitzero"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// FormsChainOutput is the result of [FormsChain].
-type FormsChainOutput struct {
-	Result  *FormsLinkMirror `json:"result"`
-	Arg1    *FormsLinkMirror `json:"arg1,omitzero"`
-	Changed [][]string       `json:"changed,omitzero"`
-}
-
-// FormsEchoOutput is the result of [FormsEcho].
-type FormsEchoOutput struct {
-	Result  FormsFormMirror `json:"result"`
-	Arg1    FormsFormMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string      `json:"changed,omitzero"`
-}
-
-// FormsIndexOutput is the result of [FormsIndex].
-type FormsIndexOutput struct {
-	Result  map[string][]FormsPetMirror `json:"result"`
-	Arg1    map[string][]FormsPetMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string                  `json:"changed,omitzero"`
-}
-
-// FormsLabelOutput is the result of [FormsLabel].
-type FormsLabelOutput struct {
-	Result string `json:"result"`
-	Arg1   *struct {
-		Value map[string]any "json:\"value\""
-	} `json:"arg1,omitzero" mpreg:"readonly"`
-	Arg2    FormsPetMirror `json:"arg2,omitzero" mpreg:"readonly"`
-	Changed [][]string     `json:"changed,omitzero"`
-}
-
-// FormsSplitOutput is the result of [FormsSplit].
-type FormsSplitOutput struct {
-	Result  FormsWeightMirror `json:"result"`
-	Result2 int               `json:"result2"`
-	Arg1    *FormsFormMirror  `json:"arg1,omitzero"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// FormsTagsOutput is the result of [FormsTags].
-type FormsTagsOutput struct {
-	Result map[string]any `json:"result"`
-}
-
-// FormsCachedMirror is the form in which servicetest.Cached is sent.
-type FormsCachedMirror struct {
-	_   struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Cached"`
-	Key string   `json:"key"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsCachedMirror) CopyFrom(v *Cached) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsCachedMirror) CopyTo(v *Cached) error { return exact.FromMirror(v, m) }
-
-// FormsEntityMirror is the form in which servicetest.Entity is sent.
-type FormsEntityMirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Entity"`
-	ID int      `json:"id"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsEntityMirror) CopyFrom(v *Entity) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsEntityMirror) CopyTo(v *Entity) error { return exact.FromMirror(v, m) }
-
-// FormsFormMirror is the form in which servicetest.Form is sent.
-type FormsFormMirror struct {
-	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Form"`
-	Weight FormsWeightMirror `json:"weight"`
-	Limits *struct {
-		Value map[string]int "json:\"value\""
-	} `json:"limits"`
-	Serial int64             `json:"serial,string"`
-	Link   []byte            `json:"link"`
-	Number string            `json:"number,omitzero"`
-	Hints  map[string]any    `json:"hints"`
-	Stages map[int]int       `json:"stages"`
-	Local  FormsCachedMirror `json:"local"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsFormMirror) CopyFrom(v *Form) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsFormMirror) CopyTo(v *Form) error { return exact.FromMirror(v, m) }
-
-// FormsLinkMirror is the form in which servicetest.Link is sent.
-type FormsLinkMirror struct {
-	_    struct{}           `mirrors:"github.com/mpreg/mpreg/test/servicetest.Link"`
-	Next []*FormsLinkMirror `json:"next"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsLinkMirror) CopyFrom(v *Link) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsLinkMirror) CopyTo(v *Link) error { return exact.FromMirror(v, m) }
-
-// FormsOwnerMirror is the form in which servicetest.Owner is sent.
-type FormsOwnerMirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Owner"`
-	ID int      `json:"id"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsOwnerMirror) CopyFrom(v *Owner) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsOwnerMirror) CopyTo(v *Owner) error { return exact.FromMirror(v, m) }
-
-// FormsPetMirror is the form in which servicetest.Pet is sent.
-type FormsPetMirror struct {
-	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Pet"`
-	Entity FormsEntityMirror `json:"Entity"`
-	Owner  FormsOwnerMirror  `json:"owner"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsPetMirror) CopyFrom(v *Pet) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsPetMirror) CopyTo(v *Pet) error { return exact.FromMirror(v, m) }
-
-// FormsWeightMirror is the form in which servicetest.Weight is sent.
-type FormsWeightMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Weight"`
-	Grams int      `json:"Grams"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *FormsWeightMirror) CopyFrom(v *Weight) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *FormsWeightMirror) CopyTo(v *Weight) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Cached) {
-	_ = (*struct {
-		Key   string
-		Cache string
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Entity) {
-	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Form) {
-	_ = (*struct {
-		Weight Weight
-		Limits *map[string]int
-		Serial int64
-		Link   url.URL
-		Number json.Number
-		Hints  map[string]any
-		Stages map[Stage]int
-		Local  Cached
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Link) {
-	_ = (*struct{ Next []*Link })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Owner) {
-	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pet) {
-	_ = (*Entity)(&runGoGenerate.Entity) // run "go generate"
-	_ = (*Owner)(&runGoGenerate.Owner)   // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Pets) {
-	_ = (*[]Pet)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Stage) {
-	_ = (*int)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Tags) {
-	_ = (*map[string]any)(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Weight) {
-	_ = (*struct{ Grams int })(runGoGenerate) // run "go generate"
 }

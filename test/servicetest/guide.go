@@ -34,7 +34,7 @@ type Guide interface {
 	MergeStream(ctx context.Context, counts iter.Seq2[int, error]) (int, error)
 }
 
-// Each struct of Guide has another mirror than its public JSON.
+// Most structs of Guide have a hidden field or an embedded struct.
 //
 //nolint:revive // the guide describes them
 type (

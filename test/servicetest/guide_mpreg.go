@@ -13,83 +13,88 @@ import (
 )
 
 // GuideAds defines [Guide.Ads] for call graphs and checks.
-const GuideAds mpreg.Def[func(ctx context.Context, query string) (GuideAdsOutput, error)] = "guide.Ads"
+const GuideAds mpreg.Def[func(ctx context.Context, query string) ([]string, error)] = "guide.Ads"
 
 // GuideBook defines [Guide.Book] for call graphs and checks.
-const GuideBook mpreg.Def[func(ctx context.Context, order GuideOrderMirror) (GuideBookOutput, error)] = "guide.Book"
+const GuideBook mpreg.Def[func(ctx context.Context, order Order) (Booking, error)] = "guide.Book"
 
 // GuideCaption defines [Guide.Caption] for call graphs and checks.
-const GuideCaption mpreg.Def[func(ctx context.Context, label string, image *GuideImageMirror) (GuideCaptionOutput, error)] = "guide.Caption"
+const GuideCaption mpreg.Def[func(ctx context.Context, label string, image *Image) (string, error)] = "guide.Caption"
 
 // GuideClassify defines [Guide.Classify] for call graphs and checks.
-const GuideClassify mpreg.Def[func(ctx context.Context, image *GuideImageMirror) (GuideClassifyOutput, error)] = "guide.Classify"
+const GuideClassify mpreg.Def[func(ctx context.Context, image *Image) (Class, error)] = "guide.Classify"
 
 // GuideCount defines [Guide.Count] for call graphs and checks.
-const GuideCount mpreg.Def[func(ctx context.Context, file GuideFileMirror) (GuideCountOutput, error)] = "guide.Count"
+const GuideCount mpreg.Def[func(ctx context.Context, file File) (int, error)] = "guide.Count"
 
 // GuideDecode defines [Guide.Decode] for call graphs and checks.
-const GuideDecode mpreg.Def[func(ctx context.Context, raw []byte) (GuideDecodeOutput, error)] = "guide.Decode"
+const GuideDecode mpreg.Def[func(ctx context.Context, raw []byte) (*Image, error)] = "guide.Decode"
 
 // GuideDescribe defines [Guide.Describe] for call graphs and checks.
-const GuideDescribe mpreg.Def[func(ctx context.Context, options GuideOptionsMirror) (GuideDescribeOutput, error)] = "guide.Describe"
+const GuideDescribe mpreg.Def[func(ctx context.Context, options Options) (string, error)] = "guide.Describe"
 
 // GuideFolder defines [Guide.Folder] for call graphs and checks.
-const GuideFolder mpreg.Def[func(ctx context.Context, dir string) (GuideFolderOutput, error)] = "guide.Folder"
+const GuideFolder mpreg.Def[func(ctx context.Context, dir string) (Folder, error)] = "guide.Folder"
 
 // GuideLength defines [Guide.Length] for call graphs and checks.
-const GuideLength mpreg.Def[func(ctx context.Context, path string) (GuideLengthOutput, error)] = "guide.Length"
+const GuideLength mpreg.Def[func(ctx context.Context, path string) (int, error)] = "guide.Length"
 
 // GuideList defines [Guide.List] for call graphs and checks.
-const GuideList mpreg.Def[func(ctx context.Context, dir string) (GuideListOutput, error)] = "guide.List"
+const GuideList mpreg.Def[func(ctx context.Context, dir string) ([]File, error)] = "guide.List"
 
 // GuideLoad defines [Guide.Load] for call graphs and checks.
-const GuideLoad mpreg.Def[func(ctx context.Context, name string) (GuideLoadOutput, error)] = "guide.Load"
+const GuideLoad mpreg.Def[func(ctx context.Context, name string) (*Image, error)] = "guide.Load"
 
 // GuideMerge defines [Guide.Merge] for call graphs and checks.
-const GuideMerge mpreg.Def[func(ctx context.Context, counts []int) (GuideMergeOutput, error)] = "guide.Merge"
+const GuideMerge mpreg.Def[func(ctx context.Context, counts []int) (int, error)] = "guide.Merge"
 
 // GuideMergeStream defines [Guide.MergeStream] for call graphs and checks.
-const GuideMergeStream mpreg.Def[func(ctx context.Context, counts func(yield func(int, error) bool)) (GuideMergeStreamOutput, error)] = "guide.MergeStream"
+const GuideMergeStream mpreg.Def[func(ctx context.Context, counts iter.Seq2[int, error]) (int, error)] = "guide.MergeStream"
 
 // GuideMine defines [Guide.Mine] for call graphs and checks.
-const GuideMine mpreg.Def[func(ctx context.Context) (GuideMineOutput, error)] = "guide.Mine"
+const GuideMine mpreg.Def[func(ctx context.Context) ([]Booking, error)] = "guide.Mine"
 
 // GuidePage defines [Guide.Page] for call graphs and checks.
-const GuidePage mpreg.Def[func(ctx context.Context, hits []string, ads []string) (GuidePageOutput, error)] = "guide.Page"
+const GuidePage mpreg.Def[func(ctx context.Context, hits []string, ads []string) (string, error)] = "guide.Page"
 
 // GuideRank defines [Guide.Rank] for call graphs and checks.
-const GuideRank mpreg.Def[func(ctx context.Context, hits [][]string) (GuideRankOutput, error)] = "guide.Rank"
+const GuideRank mpreg.Def[func(ctx context.Context, hits [][]string) (string, error)] = "guide.Rank"
 
 // GuideSearch defines [Guide.Search] for call graphs and checks.
-const GuideSearch mpreg.Def[func(ctx context.Context, query string) (GuideSearchOutput, error)] = "guide.Search"
+const GuideSearch mpreg.Def[func(ctx context.Context, query string) ([]string, error)] = "guide.Search"
 
 // GuideShards defines [Guide.Shards] for call graphs and checks.
-const GuideShards mpreg.Def[func(ctx context.Context) (GuideShardsOutput, error)] = "guide.Shards"
+const GuideShards mpreg.Def[func(ctx context.Context) (int, error)] = "guide.Shards"
 
 // GuideShow defines [Guide.Show] for call graphs and checks.
-const GuideShow mpreg.Def[func(ctx context.Context, id ShowID) (GuideShowOutput, error)] = "guide.Show"
+const GuideShow mpreg.Def[func(ctx context.Context, id ShowID) (Show, error)] = "guide.Show"
+
+var (
+	_Guide_form = exact.NewForm([]string{"servicetest.File.Lines", "servicetest.Image.Pixels", "servicetest.Order.Seats", "servicetest.Show.Cents"}, nil)
+
+	_GuideAds         = exact.NewMethod(GuideAds, Guide.Ads, _Guide_form, "query;result")
+	_GuideBook        = exact.NewMethod(GuideBook, Guide.Book, _Guide_form, "order;result")
+	_GuideCaption     = exact.NewMethod(GuideCaption, Guide.Caption, _Guide_form, "label,image-;result")
+	_GuideClassify    = exact.NewMethod(GuideClassify, Guide.Classify, _Guide_form, "image-;result")
+	_GuideCount       = exact.NewMethod(GuideCount, Guide.Count, _Guide_form, "file;result")
+	_GuideDecode      = exact.NewMethod(GuideDecode, Guide.Decode, _Guide_form, "raw-;result")
+	_GuideDescribe    = exact.NewMethod(GuideDescribe, Guide.Describe, _Guide_form, "options-;result")
+	_GuideFolder      = exact.NewMethod(GuideFolder, Guide.Folder, _Guide_form, "dir;result")
+	_GuideLength      = exact.NewMethod(GuideLength, Guide.Length, _Guide_form, "path;result")
+	_GuideList        = exact.NewMethod(GuideList, Guide.List, _Guide_form, "dir;result")
+	_GuideLoad        = exact.NewMethod(GuideLoad, Guide.Load, _Guide_form, "name;result")
+	_GuideMerge       = exact.NewMethod(GuideMerge, Guide.Merge, _Guide_form, "counts-;result")
+	_GuideMergeStream = exact.NewMethod(GuideMergeStream, Guide.MergeStream, _Guide_form, "counts;result")
+	_GuideMine        = exact.NewMethod(GuideMine, Guide.Mine, _Guide_form, ";result")
+	_GuidePage        = exact.NewMethod(GuidePage, Guide.Page, _Guide_form, "hits-,ads-;result")
+	_GuideRank        = exact.NewMethod(GuideRank, Guide.Rank, _Guide_form, "hits-;result")
+	_GuideSearch      = exact.NewMethod(GuideSearch, Guide.Search, _Guide_form, "query;result")
+	_GuideShards      = exact.NewMethod(GuideShards, Guide.Shards, _Guide_form, ";result")
+	_GuideShow        = exact.NewMethod(GuideShow, Guide.Show, _Guide_form, "id;result")
+)
 
 func init() {
-	exact.Declare(GuideAds, GuideClient.Ads)
-	exact.Declare(GuideBook, GuideClient.Book)
-	exact.Declare(GuideCaption, GuideClient.Caption)
-	exact.Declare(GuideClassify, GuideClient.Classify)
-	exact.Declare(GuideCount, GuideClient.Count)
-	exact.Declare(GuideDecode, GuideClient.Decode)
-	exact.Declare(GuideDescribe, GuideClient.Describe)
-	exact.Declare(GuideFolder, GuideClient.Folder)
-	exact.Declare(GuideLength, GuideClient.Length)
-	exact.Declare(GuideList, GuideClient.List)
-	exact.Declare(GuideLoad, GuideClient.Load)
-	exact.Declare(GuideMerge, GuideClient.Merge)
-	exact.Declare(GuideMergeStream, GuideClient.MergeStream)
 	exact.DeclareItem[int]()
-	exact.Declare(GuideMine, GuideClient.Mine)
-	exact.Declare(GuidePage, GuideClient.Page)
-	exact.Declare(GuideRank, GuideClient.Rank)
-	exact.Declare(GuideSearch, GuideClient.Search)
-	exact.Declare(GuideShards, GuideClient.Shards)
-	exact.Declare(GuideShow, GuideClient.Show)
 }
 
 // RegisterGuide registers the methods of impl with the given locs. For options, use [GuideRegistrar].
@@ -129,441 +134,145 @@ func (r GuideRegistrar) Register(server *mpreg.Server, impl Guide, locs ...strin
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(GuideAds, server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),
-		exact.Register(GuideBook, server, impl.Book, locs, options(r.BookOptions, mpreg.Params("order"))...),
-		exact.Register(GuideCaption, server, impl.Caption, locs, options(r.CaptionOptions, mpreg.Params("label", "image"))...),
-		exact.Register(GuideClassify, server, impl.Classify, locs, options(r.ClassifyOptions, mpreg.Params("image"))...),
-		exact.Register(GuideCount, server, impl.Count, locs, options(r.CountOptions, mpreg.Params("file"))...),
-		exact.Register(GuideDecode, server, impl.Decode, locs, options(r.DecodeOptions, mpreg.Params("raw"))...),
-		exact.Register(GuideDescribe, server, impl.Describe, locs, options(r.DescribeOptions, mpreg.Params("options"))...),
-		exact.Register(GuideFolder, server, impl.Folder, locs, options(r.FolderOptions, mpreg.Params("dir"))...),
-		exact.Register(GuideLength, server, impl.Length, locs, options(r.LengthOptions, mpreg.Params("path"))...),
-		exact.Register(GuideList, server, impl.List, locs, options(r.ListOptions, mpreg.Params("dir"))...),
-		exact.Register(GuideLoad, server, impl.Load, locs, options(r.LoadOptions, mpreg.Params("name"))...),
-		exact.Register(GuideMerge, server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("counts"))...),
-		exact.Register(GuideMergeStream, server, impl.MergeStream, locs, options(r.MergeStreamOptions, mpreg.Params("counts"))...),
-		exact.Register(GuideMine, server, impl.Mine, locs, options(r.MineOptions)...),
-		exact.Register(GuidePage, server, impl.Page, locs, options(r.PageOptions, mpreg.Params("hits", "ads"))...),
-		exact.Register(GuideRank, server, impl.Rank, locs, options(r.RankOptions, mpreg.Params("hits"))...),
-		exact.Register(GuideSearch, server, impl.Search, locs, options(r.SearchOptions, mpreg.Params("query"))...),
-		exact.Register(GuideShards, server, impl.Shards, locs, options(r.ShardsOptions)...),
-		exact.Register(GuideShow, server, impl.Show, locs, options(r.ShowOptions, mpreg.Params("id"))...),
+		_GuideAds.Register(server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),
+		_GuideBook.Register(server, impl.Book, locs, options(r.BookOptions, mpreg.Params("order"))...),
+		_GuideCaption.Register(server, impl.Caption, locs, options(r.CaptionOptions, mpreg.Params("label", "image"))...),
+		_GuideClassify.Register(server, impl.Classify, locs, options(r.ClassifyOptions, mpreg.Params("image"))...),
+		_GuideCount.Register(server, impl.Count, locs, options(r.CountOptions, mpreg.Params("file"))...),
+		_GuideDecode.Register(server, impl.Decode, locs, options(r.DecodeOptions, mpreg.Params("raw"))...),
+		_GuideDescribe.Register(server, impl.Describe, locs, options(r.DescribeOptions, mpreg.Params("options"))...),
+		_GuideFolder.Register(server, impl.Folder, locs, options(r.FolderOptions, mpreg.Params("dir"))...),
+		_GuideLength.Register(server, impl.Length, locs, options(r.LengthOptions, mpreg.Params("path"))...),
+		_GuideList.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("dir"))...),
+		_GuideLoad.Register(server, impl.Load, locs, options(r.LoadOptions, mpreg.Params("name"))...),
+		_GuideMerge.Register(server, impl.Merge, locs, options(r.MergeOptions, mpreg.Params("counts"))...),
+		_GuideMergeStream.Register(server, impl.MergeStream, locs, options(r.MergeStreamOptions, mpreg.Params("counts"))...),
+		_GuideMine.Register(server, impl.Mine, locs, options(r.MineOptions)...),
+		_GuidePage.Register(server, impl.Page, locs, options(r.PageOptions, mpreg.Params("hits", "ads"))...),
+		_GuideRank.Register(server, impl.Rank, locs, options(r.RankOptions, mpreg.Params("hits"))...),
+		_GuideSearch.Register(server, impl.Search, locs, options(r.SearchOptions, mpreg.Params("query"))...),
+		_GuideShards.Register(server, impl.Shards, locs, options(r.ShardsOptions)...),
+		_GuideShow.Register(server, impl.Show, locs, options(r.ShowOptions, mpreg.Params("id"))...),
 	)
 }
 
 // GuideClient implements [Guide] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type GuideClient []mpreg.CallOption
 
 var _ Guide = GuideClient{}
 
 // Ads calls [GuideAds].
 func (c GuideClient) Ads(ctx context.Context, query string) (result []string, err error) {
-	err = exact.Call(ctx, GuideAds, c, []any{&query}, &result)
+	err = _GuideAds.Call(ctx, c, []any{&query}, &result)
 	return result, err
 }
 
 // Book calls [GuideBook].
 func (c GuideClient) Book(ctx context.Context, order Order) (result Booking, err error) {
-	err = exact.Call(ctx, GuideBook, c, []any{&order}, &result)
+	err = _GuideBook.Call(ctx, c, []any{&order}, &result)
 	return result, err
 }
 
 // Caption calls [GuideCaption].
 func (c GuideClient) Caption(ctx context.Context, label string, image *Image) (result string, err error) {
-	err = exact.Call(ctx, GuideCaption, c, []any{&label, &image}, &result)
+	err = _GuideCaption.Call(ctx, c, []any{&label, &image}, &result)
 	return result, err
 }
 
 // Classify calls [GuideClassify].
 func (c GuideClient) Classify(ctx context.Context, image *Image) (result Class, err error) {
-	err = exact.Call(ctx, GuideClassify, c, []any{&image}, &result)
+	err = _GuideClassify.Call(ctx, c, []any{&image}, &result)
 	return result, err
 }
 
 // Count calls [GuideCount].
 func (c GuideClient) Count(ctx context.Context, file File) (result int, err error) {
-	err = exact.Call(ctx, GuideCount, c, []any{&file}, &result)
+	err = _GuideCount.Call(ctx, c, []any{&file}, &result)
 	return result, err
 }
 
 // Decode calls [GuideDecode].
 func (c GuideClient) Decode(ctx context.Context, raw []byte) (result *Image, err error) {
-	err = exact.Call(ctx, GuideDecode, c, []any{&raw}, &result)
+	err = _GuideDecode.Call(ctx, c, []any{&raw}, &result)
 	return result, err
 }
 
 // Describe calls [GuideDescribe].
 func (c GuideClient) Describe(ctx context.Context, options Options) (result string, err error) {
-	err = exact.Call(ctx, GuideDescribe, c, []any{&options}, &result)
+	err = _GuideDescribe.Call(ctx, c, []any{&options}, &result)
 	return result, err
 }
 
 // Folder calls [GuideFolder].
 func (c GuideClient) Folder(ctx context.Context, dir string) (result Folder, err error) {
-	err = exact.Call(ctx, GuideFolder, c, []any{&dir}, &result)
+	err = _GuideFolder.Call(ctx, c, []any{&dir}, &result)
 	return result, err
 }
 
 // Length calls [GuideLength].
 func (c GuideClient) Length(ctx context.Context, path string) (result int, err error) {
-	err = exact.Call(ctx, GuideLength, c, []any{&path}, &result)
+	err = _GuideLength.Call(ctx, c, []any{&path}, &result)
 	return result, err
 }
 
 // List calls [GuideList].
 func (c GuideClient) List(ctx context.Context, dir string) (result []File, err error) {
-	err = exact.Call(ctx, GuideList, c, []any{&dir}, &result)
+	err = _GuideList.Call(ctx, c, []any{&dir}, &result)
 	return result, err
 }
 
 // Load calls [GuideLoad].
 func (c GuideClient) Load(ctx context.Context, name string) (result *Image, err error) {
-	err = exact.Call(ctx, GuideLoad, c, []any{&name}, &result)
+	err = _GuideLoad.Call(ctx, c, []any{&name}, &result)
 	return result, err
 }
 
 // Merge calls [GuideMerge].
 func (c GuideClient) Merge(ctx context.Context, counts []int) (result int, err error) {
-	err = exact.Call(ctx, GuideMerge, c, []any{&counts}, &result)
+	err = _GuideMerge.Call(ctx, c, []any{&counts}, &result)
 	return result, err
 }
 
 // MergeStream calls [GuideMergeStream].
 func (c GuideClient) MergeStream(ctx context.Context, counts iter.Seq2[int, error]) (result int, err error) {
-	err = exact.Call(ctx, GuideMergeStream, c, []any{&counts}, &result)
+	err = _GuideMergeStream.Call(ctx, c, []any{&counts}, &result)
 	return result, err
 }
 
 // Mine calls [GuideMine].
 func (c GuideClient) Mine(ctx context.Context) (result []Booking, err error) {
-	err = exact.Call(ctx, GuideMine, c, nil, &result)
+	err = _GuideMine.Call(ctx, c, nil, &result)
 	return result, err
 }
 
 // Page calls [GuidePage].
 func (c GuideClient) Page(ctx context.Context, hits []string, ads []string) (result string, err error) {
-	err = exact.Call(ctx, GuidePage, c, []any{&hits, &ads}, &result)
+	err = _GuidePage.Call(ctx, c, []any{&hits, &ads}, &result)
 	return result, err
 }
 
 // Rank calls [GuideRank].
 func (c GuideClient) Rank(ctx context.Context, hits [][]string) (result string, err error) {
-	err = exact.Call(ctx, GuideRank, c, []any{&hits}, &result)
+	err = _GuideRank.Call(ctx, c, []any{&hits}, &result)
 	return result, err
 }
 
 // Search calls [GuideSearch].
 func (c GuideClient) Search(ctx context.Context, query string) (result []string, err error) {
-	err = exact.Call(ctx, GuideSearch, c, []any{&query}, &result)
+	err = _GuideSearch.Call(ctx, c, []any{&query}, &result)
 	return result, err
 }
 
 // Shards calls [GuideShards].
 func (c GuideClient) Shards(ctx context.Context) (result int, err error) {
-	err = exact.Call(ctx, GuideShards, c, nil, &result)
+	err = _GuideShards.Call(ctx, c, nil, &result)
 	return result, err
 }
 
 // Show calls [GuideShow].
 func (c GuideClient) Show(ctx context.Context, id ShowID) (result Show, err error) {
-	err = exact.Call(ctx, GuideShow, c, []any{&id}, &result)
+	err = _GuideShow.Call(ctx, c, []any{&id}, &result)
 	return result, err
-}
-
-// GuideAdsOutput is the result of [GuideAds].
-type GuideAdsOutput struct {
-	Result []string `json:"result"`
-}
-
-// GuideBookOutput is the result of [GuideBook].
-type GuideBookOutput struct {
-	Result  GuideBookingMirror `json:"result"`
-	Arg1    GuideOrderMirror   `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string         `json:"changed,omitzero"`
-}
-
-// GuideCaptionOutput is the result of [GuideCaption].
-type GuideCaptionOutput struct {
-	Result  string            `json:"result"`
-	Arg2    *GuideImageMirror `json:"arg2,omitzero" mpreg:"readonly"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// GuideClassifyOutput is the result of [GuideClassify].
-type GuideClassifyOutput struct {
-	Result  GuideClassMirror  `json:"result"`
-	Arg1    *GuideImageMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// GuideCountOutput is the result of [GuideCount].
-type GuideCountOutput struct {
-	Result  int             `json:"result"`
-	Arg1    GuideFileMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string      `json:"changed,omitzero"`
-}
-
-// GuideDecodeOutput is the result of [GuideDecode].
-type GuideDecodeOutput struct {
-	Result  *GuideImageMirror `json:"result"`
-	Arg1    []byte            `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string        `json:"changed,omitzero"`
-}
-
-// GuideDescribeOutput is the result of [GuideDescribe].
-type GuideDescribeOutput struct {
-	Result  string             `json:"result"`
-	Arg1    GuideOptionsMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string         `json:"changed,omitzero"`
-}
-
-// GuideFolderOutput is the result of [GuideFolder].
-type GuideFolderOutput struct {
-	Result GuideFolderMirror `json:"result"`
-}
-
-// GuideLengthOutput is the result of [GuideLength].
-type GuideLengthOutput struct {
-	Result int `json:"result"`
-}
-
-// GuideListOutput is the result of [GuideList].
-type GuideListOutput struct {
-	Result []GuideFileMirror `json:"result"`
-}
-
-// GuideLoadOutput is the result of [GuideLoad].
-type GuideLoadOutput struct {
-	Result *GuideImageMirror `json:"result"`
-}
-
-// GuideMergeOutput is the result of [GuideMerge].
-type GuideMergeOutput struct {
-	Result  int        `json:"result"`
-	Arg1    []int      `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// GuideMergeStreamOutput is the result of [GuideMergeStream].
-type GuideMergeStreamOutput struct {
-	Result int `json:"result"`
-}
-
-// GuideMineOutput is the result of [GuideMine].
-type GuideMineOutput struct {
-	Result []GuideBookingMirror `json:"result"`
-}
-
-// GuidePageOutput is the result of [GuidePage].
-type GuidePageOutput struct {
-	Result  string     `json:"result"`
-	Arg1    []string   `json:"arg1,omitzero" mpreg:"readonly"`
-	Arg2    []string   `json:"arg2,omitzero" mpreg:"readonly"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// GuideRankOutput is the result of [GuideRank].
-type GuideRankOutput struct {
-	Result  string     `json:"result"`
-	Arg1    [][]string `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string `json:"changed,omitzero"`
-}
-
-// GuideSearchOutput is the result of [GuideSearch].
-type GuideSearchOutput struct {
-	Result []string `json:"result"`
-}
-
-// GuideShardsOutput is the result of [GuideShards].
-type GuideShardsOutput struct {
-	Result int `json:"result"`
-}
-
-// GuideShowOutput is the result of [GuideShow].
-type GuideShowOutput struct {
-	Result GuideShowMirror `json:"result"`
-}
-
-// GuideBookingMirror is the form in which servicetest.Booking is sent.
-type GuideBookingMirror struct {
-	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Booking"`
-	Entity GuideEntityMirror `json:"Entity"`
-	Order  GuideOrderMirror  `json:"Order"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideBookingMirror) CopyFrom(v *Booking) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideBookingMirror) CopyTo(v *Booking) error { return exact.FromMirror(v, m) }
-
-// GuideClassMirror is the form in which servicetest.Class is sent.
-type GuideClassMirror struct {
-	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Class"`
-	Entity GuideEntityMirror `json:"Entity"`
-	Label  string            `json:"label,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideClassMirror) CopyFrom(v *Class) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideClassMirror) CopyTo(v *Class) error { return exact.FromMirror(v, m) }
-
-// GuideEntityMirror is the form in which servicetest.Entity is sent.
-type GuideEntityMirror struct {
-	_  struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Entity"`
-	ID int      `json:"id"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideEntityMirror) CopyFrom(v *Entity) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideEntityMirror) CopyTo(v *Entity) error { return exact.FromMirror(v, m) }
-
-// GuideFileMirror is the form in which servicetest.File is sent.
-type GuideFileMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.File"`
-	Path  string   `json:"path"`
-	Lines int      `json:"Lines"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideFileMirror) CopyFrom(v *File) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideFileMirror) CopyTo(v *File) error { return exact.FromMirror(v, m) }
-
-// GuideFolderMirror is the form in which servicetest.Folder is sent.
-type GuideFolderMirror struct {
-	_     struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Folder"`
-	Items []GuideFileMirror `json:"items,omitzero"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideFolderMirror) CopyFrom(v *Folder) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideFolderMirror) CopyTo(v *Folder) error { return exact.FromMirror(v, m) }
-
-// GuideImageMirror is the form in which servicetest.Image is sent.
-type GuideImageMirror struct {
-	_      struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Image"`
-	Pixels []byte   `json:"Pixels"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideImageMirror) CopyFrom(v *Image) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideImageMirror) CopyTo(v *Image) error { return exact.FromMirror(v, m) }
-
-// GuideOptionsMirror is the form in which servicetest.Options is sent.
-type GuideOptionsMirror struct {
-	_     struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Options"`
-	Lang  string            `json:"lang"`
-	Image *GuideImageMirror `json:"image,omitempty"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideOptionsMirror) CopyFrom(v *Options) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideOptionsMirror) CopyTo(v *Options) error { return exact.FromMirror(v, m) }
-
-// GuideOrderMirror is the form in which servicetest.Order is sent.
-type GuideOrderMirror struct {
-	_     struct{} `mirrors:"github.com/mpreg/mpreg/test/servicetest.Order"`
-	Show  ShowID   `json:"show_id"`
-	Seats int      `json:"Seats"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideOrderMirror) CopyFrom(v *Order) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideOrderMirror) CopyTo(v *Order) error { return exact.FromMirror(v, m) }
-
-// GuideShowMirror is the form in which servicetest.Show is sent.
-type GuideShowMirror struct {
-	_      struct{}          `mirrors:"github.com/mpreg/mpreg/test/servicetest.Show"`
-	Entity GuideEntityMirror `json:"Entity"`
-	Cents  int               `json:"Cents"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *GuideShowMirror) CopyFrom(v *Show) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *GuideShowMirror) CopyTo(v *Show) error { return exact.FromMirror(v, m) }
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Booking) {
-	_ = (*struct {
-		Entity "json:\"-\" xml:\"-\""
-		Order  "json:\"-\" xml:\"-\""
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Class) {
-	_ = (*struct {
-		Entity "json:\"-\" xml:\"-\""
-		Label  string
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Entity) {
-	_ = (*struct{ ID int })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *File) {
-	_ = (*struct {
-		Path  string
-		Lines int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Folder) {
-	_ = (*struct{ Items []File })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Image) {
-	_ = (*struct{ Pixels []byte })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Options) {
-	_ = (*struct {
-		Lang  string
-		Image *Image
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Order) {
-	_ = (*struct {
-		Show  ShowID
-		Seats int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *Show) {
-	_ = (*struct {
-		Entity "json:\"-\" xml:\"-\""
-		Cents  int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *ShowID) {
-	_ = (*int)(runGoGenerate) // run "go generate"
 }

@@ -7,9 +7,10 @@ import (
 	"github.com/go-jose/go-jose/v4"
 )
 
-//go:generate go tool mpreggen -exact Keyring
-//mpreggen:readonly Keyring.Submit
-//mpreggen:accept jose.JSONWebKey Keyring.Rotate Keyring.Echo
+//go:generate go tool mpreggen -exact -prefix keyring Keyring
+//mpreggen:readonly Keyring
+//mpreggen:changes Keyring.Rotate
+//mpreggen:accept jose.JSONWebKey
 
 // Keyring has a library's struct with an any, an argument that only travels in, and an enum in each position.
 type Keyring interface {
@@ -20,7 +21,7 @@ type Keyring interface {
 	Uses(ctx context.Context) iter.Seq2[KeyUse, error]
 }
 
-// A KeyJob has each kind of part that could share memory with its mirror.
+// A KeyJob has each kind of part that could share memory with a message.
 type KeyJob struct {
 	Labels map[string]any
 	Seed   []byte

@@ -4,15 +4,9 @@ package servicetest
 
 import (
 	"context"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
 	"iter"
-	"math/big"
-	"net"
-	"net/url"
 	"slices"
-	"time"
 
 	jose "github.com/go-jose/go-jose/v4"
 	"github.com/mpreg/mpreg"
@@ -20,30 +14,36 @@ import (
 )
 
 // KeyringCount defines [Keyring.Count] for call graphs and checks.
-const KeyringCount mpreg.Def[func(ctx context.Context, uses func(yield func(KeyUse, error) bool)) (KeyringCountOutput, error)] = "servicetest.Keyring.Count"
+const KeyringCount mpreg.Def[func(ctx context.Context, uses iter.Seq2[KeyUse, error]) (map[KeyUse]int, error)] = "keyring.Count"
 
 // KeyringEcho defines [Keyring.Echo] for call graphs and checks.
-const KeyringEcho mpreg.Def[func(ctx context.Context, keys KeyringJSONWebKeySetMirror) (KeyringEchoOutput, error)] = "servicetest.Keyring.Echo"
+const KeyringEcho mpreg.Def[func(ctx context.Context, keys jose.JSONWebKeySet) ([]jose.JSONWebKey, error)] = "keyring.Echo"
 
 // KeyringRotate defines [Keyring.Rotate] for call graphs and checks.
-const KeyringRotate mpreg.Def[func(ctx context.Context, keys []*KeyringJSONWebKeyMirror, after map[string]int) (KeyringRotateOutput, error)] = "servicetest.Keyring.Rotate"
+const KeyringRotate mpreg.Def[func(ctx context.Context, keys []*jose.JSONWebKey, after map[string]int) (struct {
+	Keys  []*jose.JSONWebKey "json:\"keys\""
+	After map[string]int     "json:\"after\""
+}, error)] = "keyring.Rotate"
 
 // KeyringSubmit defines [Keyring.Submit] for call graphs and checks.
-const KeyringSubmit mpreg.Def[func(ctx context.Context, job *KeyringKeyJobMirror) (KeyringSubmitOutput, error)] = "servicetest.Keyring.Submit"
+const KeyringSubmit mpreg.Def[func(ctx context.Context, job *KeyJob) error] = "keyring.Submit"
 
 // KeyringUses defines [Keyring.Uses] for call graphs and checks.
-const KeyringUses mpreg.Def[func(ctx context.Context) func(yield func(KeyUse, error) bool)] = "servicetest.Keyring.Uses"
+const KeyringUses mpreg.Def[func(ctx context.Context) iter.Seq2[KeyUse, error]] = "keyring.Uses"
+
+var (
+	_Keyring_form = exact.NewForm(nil, []string{"jose.JSONWebKey"})
+
+	_KeyringCount  = exact.NewMethod(KeyringCount, Keyring.Count, _Keyring_form, "uses;result")
+	_KeyringEcho   = exact.NewMethod(KeyringEcho, Keyring.Echo, _Keyring_form, "keys-;result")
+	_KeyringRotate = exact.NewMethod(KeyringRotate, Keyring.Rotate, _Keyring_form, "keys*,after*;")
+	_KeyringSubmit = exact.NewMethod(KeyringSubmit, Keyring.Submit, _Keyring_form, "job-;")
+	_KeyringUses   = exact.NewMethod(KeyringUses, Keyring.Uses, _Keyring_form, ";result")
+)
 
 func init() {
-	exact.Declare(KeyringCount, KeyringClient.Count)
-	exact.DeclareItem[KeyUse]()
-	exact.Declare(KeyringEcho, KeyringClient.Echo)
-	exact.Declare(KeyringRotate, KeyringClient.Rotate)
-	exact.Declare(KeyringSubmit, KeyringClient.Submit)
-	exact.Declare(KeyringUses, KeyringClient.Uses)
 	exact.DeclareItem[KeyUse]()
 	exact.DeclareConstants(map[string]KeyUse{
-		"AnyUse":  AnyUse,
 		"Sealing": Sealing,
 		"Signing": Signing,
 	})
@@ -72,300 +72,47 @@ func (r KeyringRegistrar) Register(server *mpreg.Server, impl Keyring, locs ...s
 		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
 	}
 	return errors.Join(
-		exact.Register(KeyringCount, server, impl.Count, locs, options(r.CountOptions, mpreg.Params("uses"))...),
-		exact.Register(KeyringEcho, server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("keys"))...),
-		exact.Register(KeyringRotate, server, impl.Rotate, locs, options(r.RotateOptions, mpreg.Params("keys", "after"))...),
-		exact.Register(KeyringSubmit, server, impl.Submit, locs, options(r.SubmitOptions, mpreg.Params("job"))...),
-		exact.Register(KeyringUses, server, impl.Uses, locs, options(r.UsesOptions)...),
+		_KeyringCount.Register(server, impl.Count, locs, options(r.CountOptions, mpreg.Params("uses"))...),
+		_KeyringEcho.Register(server, impl.Echo, locs, options(r.EchoOptions, mpreg.Params("keys"))...),
+		_KeyringRotate.Register(server, impl.Rotate, locs, options(r.RotateOptions, mpreg.Params("keys", "after"))...),
+		_KeyringSubmit.Register(server, impl.Submit, locs, options(r.SubmitOptions, mpreg.Params("job"))...),
+		_KeyringUses.Register(server, impl.Uses, locs, options(r.UsesOptions)...),
 	)
 }
 
 // KeyringClient implements [Keyring] by calling the cluster through [mpreg.FromContext].
 // Its elements, if any, are the options of its calls.
-// They may include those of package exact, such as [exact.Via], [exact.BareErrors] and [exact.Local].
+// They may include those of package exact, such as [exact.Via] and [exact.Local].
 type KeyringClient []mpreg.CallOption
 
 var _ Keyring = KeyringClient{}
 
 // Count calls [KeyringCount].
 func (c KeyringClient) Count(ctx context.Context, uses iter.Seq2[KeyUse, error]) (result map[KeyUse]int, err error) {
-	err = exact.Call(ctx, KeyringCount, c, []any{&uses}, &result)
+	err = _KeyringCount.Call(ctx, c, []any{&uses}, &result)
 	return result, err
 }
 
 // Echo calls [KeyringEcho].
 func (c KeyringClient) Echo(ctx context.Context, keys jose.JSONWebKeySet) (result []jose.JSONWebKey, err error) {
-	err = exact.Call(ctx, KeyringEcho, c, []any{&keys}, &result)
+	err = _KeyringEcho.Call(ctx, c, []any{&keys}, &result)
 	return result, err
 }
 
 // Rotate calls [KeyringRotate].
 func (c KeyringClient) Rotate(ctx context.Context, keys []*jose.JSONWebKey, after map[string]int) (err error) {
-	err = exact.Call(ctx, KeyringRotate, c, []any{&keys, &after})
+	err = _KeyringRotate.Call(ctx, c, []any{&keys, &after})
 	return err
 }
 
 // Submit calls [KeyringSubmit].
 func (c KeyringClient) Submit(ctx context.Context, job *KeyJob) (err error) {
-	err = exact.Call(ctx, KeyringSubmit, c, []any{&job})
+	err = _KeyringSubmit.Call(ctx, c, []any{&job})
 	return err
 }
 
 // Uses calls [KeyringUses].
 func (c KeyringClient) Uses(ctx context.Context) (result iter.Seq2[KeyUse, error]) {
-	_ = exact.Call(ctx, KeyringUses, c, nil, &result)
+	_ = _KeyringUses.Call(ctx, c, nil, &result)
 	return result
-}
-
-// KeyringCountOutput is the result of [KeyringCount].
-type KeyringCountOutput struct {
-	Result map[KeyUse]int `json:"result"`
-}
-
-// KeyringEchoOutput is the result of [KeyringEcho].
-type KeyringEchoOutput struct {
-	Result  []KeyringJSONWebKeyMirror  `json:"result"`
-	Arg1    KeyringJSONWebKeySetMirror `json:"arg1,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// KeyringRotateOutput is the result of [KeyringRotate].
-type KeyringRotateOutput struct {
-	Arg1    []*KeyringJSONWebKeyMirror `json:"arg1,omitzero"`
-	Arg2    map[string]int             `json:"arg2,omitzero"`
-	Changed [][]string                 `json:"changed,omitzero"`
-}
-
-// KeyringSubmitOutput is the result of [KeyringSubmit].
-type KeyringSubmitOutput struct {
-	Arg1    *KeyringKeyJobMirror `json:"arg1,omitzero" mpreg:"readonly"`
-	Changed [][]string           `json:"changed,omitzero"`
-}
-
-// KeyringAttributeTypeAndValueMirror is the form in which pkix.AttributeTypeAndValue is sent.
-type KeyringAttributeTypeAndValueMirror struct {
-	_     struct{} `mirrors:"crypto/x509/pkix.AttributeTypeAndValue" mpreg:"standard"`
-	Type  []int    `json:"Type"`
-	Value any      `json:"Value"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringAttributeTypeAndValueMirror) CopyFrom(v *pkix.AttributeTypeAndValue) error {
-	return exact.ToMirror(m, v)
-}
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringAttributeTypeAndValueMirror) CopyTo(v *pkix.AttributeTypeAndValue) error {
-	return exact.FromMirror(v, m)
-}
-
-// KeyringCertificateMirror is the form in which x509.Certificate is sent.
-type KeyringCertificateMirror struct {
-	_                           struct{}                     `mirrors:"crypto/x509.Certificate" mpreg:"standard"`
-	Raw                         []byte                       `json:"Raw"`
-	RawTBSCertificate           []byte                       `json:"RawTBSCertificate"`
-	RawSubjectPublicKeyInfo     []byte                       `json:"RawSubjectPublicKeyInfo"`
-	RawSubject                  []byte                       `json:"RawSubject"`
-	RawIssuer                   []byte                       `json:"RawIssuer"`
-	Signature                   []byte                       `json:"Signature"`
-	SignatureAlgorithm          x509.SignatureAlgorithm      `json:"SignatureAlgorithm"`
-	PublicKeyAlgorithm          x509.PublicKeyAlgorithm      `json:"PublicKeyAlgorithm"`
-	PublicKey                   any                          `json:"PublicKey"`
-	Version                     int                          `json:"Version"`
-	SerialNumber                *big.Int                     `json:"SerialNumber"`
-	Issuer                      KeyringNameMirror            `json:"Issuer"`
-	Subject                     KeyringNameMirror            `json:"Subject"`
-	NotBefore                   time.Time                    `json:"NotBefore"`
-	NotAfter                    time.Time                    `json:"NotAfter"`
-	KeyUsage                    x509.KeyUsage                `json:"KeyUsage"`
-	Extensions                  []KeyringExtensionMirror     `json:"Extensions"`
-	ExtraExtensions             []KeyringExtensionMirror     `json:"ExtraExtensions"`
-	UnhandledCriticalExtensions [][]int                      `json:"UnhandledCriticalExtensions"`
-	ExtKeyUsage                 []x509.ExtKeyUsage           `json:"ExtKeyUsage"`
-	UnknownExtKeyUsage          [][]int                      `json:"UnknownExtKeyUsage"`
-	BasicConstraintsValid       bool                         `json:"BasicConstraintsValid"`
-	IsCA                        bool                         `json:"IsCA"`
-	MaxPathLen                  int                          `json:"MaxPathLen"`
-	MaxPathLenZero              bool                         `json:"MaxPathLenZero"`
-	SubjectKeyId                []byte                       `json:"SubjectKeyId"`
-	AuthorityKeyId              []byte                       `json:"AuthorityKeyId"`
-	OCSPServer                  []string                     `json:"OCSPServer"`
-	IssuingCertificateURL       []string                     `json:"IssuingCertificateURL"`
-	DNSNames                    []string                     `json:"DNSNames"`
-	EmailAddresses              []string                     `json:"EmailAddresses"`
-	IPAddresses                 [][]byte                     `json:"IPAddresses"`
-	URIs                        []*[]byte                    `json:"URIs"`
-	PermittedDNSDomainsCritical bool                         `json:"PermittedDNSDomainsCritical"`
-	PermittedDNSDomains         []string                     `json:"PermittedDNSDomains"`
-	ExcludedDNSDomains          []string                     `json:"ExcludedDNSDomains"`
-	PermittedIPRanges           []*KeyringIPNetMirror        `json:"PermittedIPRanges"`
-	ExcludedIPRanges            []*KeyringIPNetMirror        `json:"ExcludedIPRanges"`
-	PermittedEmailAddresses     []string                     `json:"PermittedEmailAddresses"`
-	ExcludedEmailAddresses      []string                     `json:"ExcludedEmailAddresses"`
-	PermittedURIDomains         []string                     `json:"PermittedURIDomains"`
-	ExcludedURIDomains          []string                     `json:"ExcludedURIDomains"`
-	CRLDistributionPoints       []string                     `json:"CRLDistributionPoints"`
-	PolicyIdentifiers           [][]int                      `json:"PolicyIdentifiers"`
-	Policies                    []x509.OID                   `json:"Policies"`
-	InhibitAnyPolicy            int                          `json:"InhibitAnyPolicy"`
-	InhibitAnyPolicyZero        bool                         `json:"InhibitAnyPolicyZero"`
-	InhibitPolicyMapping        int                          `json:"InhibitPolicyMapping"`
-	InhibitPolicyMappingZero    bool                         `json:"InhibitPolicyMappingZero"`
-	RequireExplicitPolicy       int                          `json:"RequireExplicitPolicy"`
-	RequireExplicitPolicyZero   bool                         `json:"RequireExplicitPolicyZero"`
-	PolicyMappings              []KeyringPolicyMappingMirror `json:"PolicyMappings"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringCertificateMirror) CopyFrom(v *x509.Certificate) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringCertificateMirror) CopyTo(v *x509.Certificate) error { return exact.FromMirror(v, m) }
-
-// KeyringExtensionMirror is the form in which pkix.Extension is sent.
-type KeyringExtensionMirror struct {
-	_        struct{} `mirrors:"crypto/x509/pkix.Extension" mpreg:"standard"`
-	Id       []int    `json:"Id"`
-	Critical bool     `json:"Critical"`
-	Value    []byte   `json:"Value"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringExtensionMirror) CopyFrom(v *pkix.Extension) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringExtensionMirror) CopyTo(v *pkix.Extension) error { return exact.FromMirror(v, m) }
-
-// KeyringIPNetMirror is the form in which net.IPNet is sent.
-type KeyringIPNetMirror struct {
-	_    struct{} `mirrors:"net.IPNet" mpreg:"standard"`
-	IP   []byte   `json:"IP"`
-	Mask []byte   `json:"Mask"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringIPNetMirror) CopyFrom(v *net.IPNet) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringIPNetMirror) CopyTo(v *net.IPNet) error { return exact.FromMirror(v, m) }
-
-// KeyringJSONWebKeyMirror is the form in which jose.JSONWebKey is sent.
-type KeyringJSONWebKeyMirror struct {
-	_                           struct{}                    `mirrors:"github.com/go-jose/go-jose/v4.JSONWebKey" mpreg:"fallback"`
-	Key                         any                         `json:"Key"`
-	KeyID                       string                      `json:"KeyID"`
-	Algorithm                   string                      `json:"Algorithm"`
-	Use                         string                      `json:"Use"`
-	Certificates                []*KeyringCertificateMirror `json:"Certificates"`
-	CertificatesURL             *[]byte                     `json:"CertificatesURL"`
-	CertificateThumbprintSHA1   []byte                      `json:"CertificateThumbprintSHA1"`
-	CertificateThumbprintSHA256 []byte                      `json:"CertificateThumbprintSHA256"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringJSONWebKeyMirror) CopyFrom(v *jose.JSONWebKey) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringJSONWebKeyMirror) CopyTo(v *jose.JSONWebKey) error { return exact.FromMirror(v, m) }
-
-// KeyringJSONWebKeySetMirror is the form in which jose.JSONWebKeySet is sent.
-type KeyringJSONWebKeySetMirror struct {
-	_    struct{}                  `mirrors:"github.com/go-jose/go-jose/v4.JSONWebKeySet"`
-	Keys []KeyringJSONWebKeyMirror `json:"keys"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringJSONWebKeySetMirror) CopyFrom(v *jose.JSONWebKeySet) error {
-	return exact.ToMirror(m, v)
-}
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringJSONWebKeySetMirror) CopyTo(v *jose.JSONWebKeySet) error {
-	return exact.FromMirror(v, m)
-}
-
-// KeyringKeyJobMirror is the form in which servicetest.KeyJob is sent.
-type KeyringKeyJobMirror struct {
-	_      struct{}       `mirrors:"github.com/mpreg/mpreg/test/servicetest.KeyJob"`
-	Labels map[string]any `json:"Labels"`
-	Seed   []byte         `json:"Seed"`
-	Sizes  []int          `json:"Sizes"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringKeyJobMirror) CopyFrom(v *KeyJob) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringKeyJobMirror) CopyTo(v *KeyJob) error { return exact.FromMirror(v, m) }
-
-// KeyringNameMirror is the form in which pkix.Name is sent.
-type KeyringNameMirror struct {
-	_                  struct{}                             `mirrors:"crypto/x509/pkix.Name" mpreg:"standard"`
-	Country            []string                             `json:"Country"`
-	Organization       []string                             `json:"Organization"`
-	OrganizationalUnit []string                             `json:"OrganizationalUnit"`
-	Locality           []string                             `json:"Locality"`
-	Province           []string                             `json:"Province"`
-	StreetAddress      []string                             `json:"StreetAddress"`
-	PostalCode         []string                             `json:"PostalCode"`
-	SerialNumber       string                               `json:"SerialNumber"`
-	CommonName         string                               `json:"CommonName"`
-	Names              []KeyringAttributeTypeAndValueMirror `json:"Names"`
-	ExtraNames         []KeyringAttributeTypeAndValueMirror `json:"ExtraNames"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringNameMirror) CopyFrom(v *pkix.Name) error { return exact.ToMirror(m, v) }
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringNameMirror) CopyTo(v *pkix.Name) error { return exact.FromMirror(v, m) }
-
-// KeyringPolicyMappingMirror is the form in which x509.PolicyMapping is sent.
-type KeyringPolicyMappingMirror struct {
-	_                   struct{} `mirrors:"crypto/x509.PolicyMapping" mpreg:"standard"`
-	IssuerDomainPolicy  x509.OID `json:"IssuerDomainPolicy"`
-	SubjectDomainPolicy x509.OID `json:"SubjectDomainPolicy"`
-}
-
-// CopyFrom sets m to the mirror of v.
-func (m *KeyringPolicyMappingMirror) CopyFrom(v *x509.PolicyMapping) error {
-	return exact.ToMirror(m, v)
-}
-
-// CopyTo sets v to the value that m mirrors.
-func (m *KeyringPolicyMappingMirror) CopyTo(v *x509.PolicyMapping) error {
-	return exact.FromMirror(v, m)
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *jose.JSONWebKey) {
-	_ = (*struct {
-		Key                         interface{}
-		KeyID                       string
-		Algorithm                   string
-		Use                         string
-		Certificates                []*x509.Certificate
-		CertificatesURL             *url.URL
-		CertificateThumbprintSHA1   []byte
-		CertificateThumbprintSHA256 []byte
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *jose.JSONWebKeySet) {
-	_ = (*struct{ Keys []jose.JSONWebKey })(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *KeyJob) {
-	_ = (*struct {
-		Labels map[string]any
-		Seed   []byte
-		Sizes  []int
-	})(runGoGenerate) // run "go generate"
-}
-
-// This fails to compile if the type has changed since its mirror was generated.
-func _(runGoGenerate *KeyUse) {
-	_ = (*uint64)(runGoGenerate) // run "go generate"
 }

@@ -35,10 +35,10 @@ func (keyring) Echo(_ context.Context, keys jose.JSONWebKeySet) ([]jose.JSONWebK
 func (keyring) Rotate(_ context.Context, keys []*jose.JSONWebKey, after map[string]int) error {
 	for _, key := range keys {
 		switch key.KeyID {
-		case "old", "empty":
+		case "old", "":
 			*key = signingKey("new", 2)
 		case "revoked":
-			key.Key = nil
+			*key = jose.JSONWebKey{}
 		}
 	}
 	after["calls"]++
@@ -55,9 +55,9 @@ func wantKey(t *testing.T, got, want jose.JSONWebKey) {
 	wantEqual(t, "the key", []any{got.KeyID, got.Key}, []any{want.KeyID, want.Key})
 }
 
-func TestStructOfLibraryFallsBackOnItsMethods(t *testing.T) {
+func TestStructOfLibraryIsSentByItsMethods(t *testing.T) {
 	inBothLayouts(t, keyring{}.register, func(ctx context.Context, t *testing.T) {
-		keys := []jose.JSONWebKey{signingKey("a", 1), {KeyID: "its methods would reject this", Key: "text"}, {}}
+		keys := []jose.JSONWebKey{signingKey("a", 1), {}}
 		got, err := KeyringClient{}.Echo(ctx, jose.JSONWebKeySet{Keys: keys})
 		testkit.Must(t, err)
 		for i := range keys {
@@ -68,24 +68,17 @@ func TestStructOfLibraryFallsBackOnItsMethods(t *testing.T) {
 	})
 }
 
-func TestChangesToStructThatFallsBack(t *testing.T) {
+func TestChangesToStructOfLibrary(t *testing.T) {
 	inBothLayouts(t, keyring{}.register, func(ctx context.Context, t *testing.T) {
-		kept, old, empty, revoked := signingKey("kept", 1), signingKey("old", 1), jose.JSONWebKey{KeyID: "empty"}, signingKey("revoked", 1)
+		kept, old, empty, revoked := signingKey("kept", 1), signingKey("old", 1), jose.JSONWebKey{}, signingKey("revoked", 1)
 		before, after := kept, map[string]int{}
 		testkit.Must(t, KeyringClient{}.Rotate(ctx, []*jose.JSONWebKey{&kept, &old, &empty, &revoked}, after))
 		wantEqual(t, "the unchanged key", kept, before)
 		wantKey(t, old, signingKey("new", 2))
 		wantKey(t, empty, signingKey("new", 2))
-		wantKey(t, revoked, jose.JSONWebKey{KeyID: "revoked"})
+		wantKey(t, revoked, jose.JSONWebKey{})
 		wantEqual(t, "the next argument", after, map[string]int{"calls": 1})
 	})
-}
-
-// Code that was generated without the fallback sends and expects this form.
-func TestStructThatNeedsNoFallbackIsSentByItsFields(t *testing.T) {
-	var m KeyringJSONWebKeyMirror
-	testkit.Must(t, m.CopyFrom(&jose.JSONWebKey{KeyID: "a", Key: "text"}))
-	wantEqual(t, "the mirror", m, KeyringJSONWebKeyMirror{KeyID: "a", Key: "text"})
 }
 
 // The race detector finds any read of a job after its call, and any memory that a later call reuses.
@@ -133,21 +126,16 @@ func TestCheckComparesConstants(t *testing.T) {
 	})
 
 	type KeyUse uint64 // as another release declares it
-	exact.DeclareConstants(map[string]KeyUse{"Signing": 0, "Sealing": 1, "AnyUse": 1<<64 - 2})
-	type (
-		uses   = iter.Seq2[KeyUse, error]
-		output struct {
-			Result map[KeyUse]int `json:"result"`
-		}
-	)
+	exact.DeclareConstants(map[string]KeyUse{"Signing": 0, "Sealing": 2})
+	type uses = iter.Seq2[KeyUse, error]
 	const (
-		count  = mpreg.Def[func(context.Context, uses) (output, error)](KeyringCount)
+		count  = mpreg.Def[func(context.Context, uses) (map[KeyUse]int, error)](KeyringCount)
 		stream = mpreg.Def[func(context.Context) uses](KeyringUses)
 	)
-	exact.Declare(count, func(KeyringClient, context.Context, uses) (map[KeyUse]int, error) { panic("unused") })
-	exact.Declare(stream, func(KeyringClient, context.Context) uses { panic("unused") })
+	declareDef(count, "uses;result")
+	declareDef(stream, ";result")
 	inBothLayouts(t, keyring{}.register, func(ctx context.Context, t *testing.T) {
-		const problem = ": the constant AnyUse of servicetest.KeyUse is 18446744073709551614 for callers, but 18446744073709551615"
+		const problem = ": the constant Sealing of servicetest.KeyUse is 2 for callers, but 1"
 		err := count.Check(ctx, mpreg.FromContext(ctx))
 		wantText(t, err, "args[0]"+problem)
 		wantText(t, err, "result"+problem)

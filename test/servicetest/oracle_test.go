@@ -128,24 +128,23 @@ func sameError(got, want error) bool {
 	}
 	gotOverdraft, _ := errors.AsType[*overdraftError](got)
 	wantOverdraft, _ := errors.AsType[*overdraftError](want)
-	return strings.Contains(got.Error(), want.Error()) &&
+	return got.Error() == want.Error() &&
 		errors.Is(got, errNoAccount) == errors.Is(want, errNoAccount) &&
 		reflect.DeepEqual(gotOverdraft, wantOverdraft)
 }
 
 // TestDifferences checks the rows about values and errors in the guide's table.
 func TestDifferences(t *testing.T) {
-	for name, local := range map[string]bool{"one binary": true, "split": false} {
+	for _, name := range []string{"one binary", "split"} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, _ := deploy(t, layouts[name])
-			sent := &Sample{Omitted: []int{}, Rest: []int{1}, Any: Money(1), hidden: 1}
+			sent := &Sample{Omitted: []int{}, Rest: []int{1}, Any: int64(1), hidden: 1}
 			got, err := BankClient{}.Echo(ctx, sent)
-			testkit.Must(t, err)
-			if want := (Sample{Rest: []int{}, Any: int64(1)}); !reflect.DeepEqual(got, want) || len(sent.Rest) != 1 {
-				t.Errorf("%s: got %#v, want %#v and an unchanged argument: %#v", name, got, want, sent)
-			}
+			wantEqual(t, name, []any{got, err, sent.Rest}, []any{Sample{Omitted: []int{}, Any: int64(1)}, nil, []int{1}})
+			_, err = BankClient{}.Echo(ctx, &Sample{Any: Money(1)})
+			wantText(t, err, "servicetest.Money, which would not arrive")
 			got, err = BankClient{}.Echo(ctx, nil)
-			if got.Any != nil || err == nil || errors.Is(err, io.ErrUnexpectedEOF) != local {
+			if got.Any != "partial" || err == nil || errors.Is(err, io.ErrUnexpectedEOF) {
 				t.Errorf("%s: a result beside an unregistered error: got %v, %v", name, got, err)
 			}
 		})
@@ -157,7 +156,7 @@ func TestGeneratedFunctionsAreOrdinary(t *testing.T) {
 		ctx, _ := deploy(t, layouts["split"])
 		client := mpreg.FromContext(ctx)
 		testkit.Must(t, AccountsSave.Check(ctx, client))
-		_, err := client.Call(ctx, "servicetest.Accounts.Save", mpreg.Kwargs{"id_": 1, "record": Account{ID: 1, Balance: 5}})
+		_, err := client.Call(ctx, "accounts.Save", mpreg.Kwargs{"id_": 1, "record": Account{ID: 1, Balance: 5}})
 		testkit.Must(t, err)
 
 		r := mpreg.NewRequest()

@@ -8,26 +8,21 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
-type resultOutput[T any] struct {
-	Result T `json:"result"`
-}
-
 func TestStreamsOfAny(t *testing.T) {
 	type items = iter.Seq2[any, error]
-	const echo mpreg.Def[func(context.Context, func(func(any, error) bool)) func(func(any, error) bool)] = "items"
+	echo := declare[func(context.Context, items) items]("items", "in-;result")
 	register := func(s *mpreg.Server) error {
-		return exact.Register(echo, s, func(_ context.Context, in items) items { return in }, nil)
+		return echo.Register(s, func(_ context.Context, in items) items { return in }, nil)
 	}
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
 		want := []any{"a", nil, int64(1), 1.0, []any{true}}
 		var in, out items = func(yield func(any, error) bool) {
 			slices.Values(want)(func(x any) bool { return yield(x, nil) })
 		}, nil
-		testkit.Must(t, exact.Call(ctx, echo, nil, []any{&in}, &out))
+		testkit.Must(t, echo.Call(ctx, nil, []any{&in}, &out))
 		var got []any
 		for x, err := range out {
 			testkit.Must(t, err)
@@ -57,14 +52,11 @@ func (p *price) UnmarshalJSON(text []byte) error {
 
 func TestNumbersOfJSONMethodsKeepTheirSpelling(t *testing.T) {
 	type prices = map[string]price
-	const reprice mpreg.Def[func(context.Context, prices) (struct {
-		Arg1    prices     `json:"arg1,omitzero"`
-		Changed [][]string `json:"changed,omitzero"`
-	}, error)] = "reprice"
-	const first mpreg.Def[func(context.Context, []price) (resultOutput[price], error)] = "first"
+	reprice := declare[func(context.Context, prices) (prices, error)]("reprice", "prices*;")
+	first := declare[func(context.Context, []price) (price, error)]("first", "list-;result")
 	register := func(s *mpreg.Server) error {
-		testkit.Must(t, exact.Register(first, s, func(_ context.Context, list []price) (price, error) { return list[0], nil }, nil))
-		return exact.Register(reprice, s, func(_ context.Context, m prices) error {
+		testkit.Must(t, first.Register(s, func(_ context.Context, list []price) (price, error) { return list[0], nil }, nil))
+		return reprice.Register(s, func(_ context.Context, m prices) error {
 			m["pen"] = price{new("12.50")}
 			return nil
 		}, nil)
@@ -72,8 +64,8 @@ func TestNumbersOfJSONMethodsKeepTheirSpelling(t *testing.T) {
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
 		m, list := prices{}, []price{{new("1.10")}}
 		var result price
-		testkit.Must(t, exact.Call(ctx, reprice, nil, []any{&m}))
-		testkit.Must(t, exact.Call(ctx, first, nil, []any{&list}, &result))
+		testkit.Must(t, reprice.Call(ctx, nil, []any{&m}))
+		testkit.Must(t, first.Call(ctx, nil, []any{&list}, &result))
 		wantEqual(t, "the prices", []string{*m["pen"].text, *result.text}, []string{"12.50", "1.10"})
 	})
 }

@@ -3,7 +3,9 @@ package servicetest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,13 +13,12 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/exact"
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // Goroutines share a client, and so its spare capacity.
-func TestExactCallLeavesClientAlone(t *testing.T) {
+func TestCallLeavesClientAlone(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 		client := make(LibraryClient, 0, 4)
 		testkit.Must(t, client.Join(ctx, new(Member)))
@@ -26,7 +27,7 @@ func TestExactCallLeavesClientAlone(t *testing.T) {
 }
 
 // Other definitions use JSON if they have an any, and JSON has no infinity.
-func TestExactCallWithAnyUsesCBOR(t *testing.T) {
+func TestCallWithAnyUsesCBOR(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 		notes := map[string]any{"limit": math.Inf(1), "whole": 1.0}
 		for m, err := range (LibraryClient{}).Watch(ctx, Member{Notes: notes}) {
@@ -37,27 +38,23 @@ func TestExactCallWithAnyUsesCBOR(t *testing.T) {
 	})
 }
 
-// These stand for generated code. The rule names a promoted field, which the mirror has only within Period.
+// The rule names a promoted field.
 type (
 	Period  struct{ Start int }
 	booking struct {
 		Period
 		End int `validate:"gtfield=Start"`
 	}
-	bookingMirror struct {
-		Period struct{ Start int }
-		End    int `validate:"gtfield=Start"`
-	}
 )
 
-func TestRuleNeedNotFitTheMirror(t *testing.T) {
-	const book = mpreg.Def[func(context.Context, bookingMirror) error]("book")
+func TestRuleMayNameAPromotedField(t *testing.T) {
+	book := declare[func(context.Context, booking) error]("book", "booking;")
 	register := func(s *mpreg.Server) error {
-		return exact.Register(book, s, func(context.Context, booking) error { return nil }, nil)
+		return book.Register(s, func(context.Context, booking) error { return nil }, nil)
 	}
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
-		testkit.Must(t, exact.Call(ctx, book, nil, []any{&booking{Period{1}, 2}}))
-		wantText(t, exact.Call(ctx, book, nil, []any{&booking{Period{2}, 1}}), "gtfield")
+		testkit.Must(t, book.Call(ctx, nil, []any{&booking{Period{1}, 2}}))
+		wantText(t, book.Call(ctx, nil, []any{&booking{Period{2}, 1}}), "gtfield")
 	})
 }
 
@@ -65,7 +62,7 @@ func TestTracerGetsCauseOfPanicAndCancellation(t *testing.T) {
 	var panicked, canceled atomic.Bool
 	trace := func(ctx context.Context, _ mpreg.Step) (context.Context, func(error)) {
 		return ctx, func(err error) {
-			if _, ok := errors.AsType[*gofunc.Panic](err); ok {
+			if e, ok := errors.AsType[*mpreg.Error](err); ok && strings.Contains(fmt.Sprintf("%+v", e.Unwrap()), "no members") {
 				panicked.Store(true)
 			}
 			if errors.Is(err, errUnregistered) {
@@ -74,7 +71,7 @@ func TestTracerGetsCauseOfPanicAndCancellation(t *testing.T) {
 		}
 	}
 	register := func(s *mpreg.Server) error {
-		return exact.Register(LibraryJoin, s, func(ctx context.Context, m *Member) error {
+		return _LibraryJoin.Register(s, func(ctx context.Context, m *Member) error {
 			if m.Name == "panic" {
 				panic("no members")
 			}
@@ -94,10 +91,10 @@ func TestViaYieldsToTheContext(t *testing.T) {
 	name := func(name string) mpreg.CallOption { return mpreg.Header("client", name) }
 	register := func(s *mpreg.Server) error {
 		return errors.Join(
-			exact.Register(LibraryMember, s, func(ctx context.Context, _ int) (*Member, error) {
+			_LibraryMember.Register(s, func(ctx context.Context, _ int) (*Member, error) {
 				return &Member{Name: mpreg.InfoFromContext(ctx).Headers["client"]}, nil
 			}, nil),
-			exact.Register(ArchiveHashes, s, func(ctx context.Context, _ []*Member) (string, error) {
+			_ArchiveHashes.Register(s, func(ctx context.Context, _ []*Member) (string, error) {
 				m, err := LibraryClient{exact.Via(s.Client().With(name("node")))}.Member(context.WithoutCancel(ctx), 1)
 				return m.Name, err
 			}, nil))
@@ -131,16 +128,15 @@ func TestViaYieldsToTheContext(t *testing.T) {
 func TestMisplacedOptionsFailTheCall(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 		client := mpreg.FromContext(ctx)
-		for _, opt := range []mpreg.CallOption{exact.Via(client), exact.BareErrors()} {
+		for _, opt := range []mpreg.CallOption{exact.Via(client), exact.Only(client), exact.BareErrors()} {
 			view, request := client.With(opt), mpreg.NewRequest()
 			LibraryMember.Add(request, 1)
 			_, bound := LibraryMember.Bind(client, opt)(ctx, 1)
 			_, ofView := LibraryClient{}.Member(mpreg.NewContext(ctx, view), 1)
 			_, graph := view.Do(ctx, request)
-			_, plain := BankClient{opt}.Echo(t.Context(), nil)
-			for _, err := range []error{bound, ofView, graph, plain, lastError(view.Stream(ctx, string(LibraryWatch), nil))} {
+			for _, err := range []error{bound, ofView, graph, lastError(view.Stream(ctx, string(LibraryWatch), nil))} {
 				testkit.WantError(t, "a misplaced option", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
-				wantText(t, err, "mpreggen -exact")
+				wantText(t, err, "a client from mpreggen")
 			}
 		}
 	})
@@ -151,4 +147,52 @@ func TestLocalOf(t *testing.T) {
 	wantEqual(t, "the values", []any{exact.LocalOf[int](client), exact.LocalOf[Library](client)}, []any{2, library{}})
 	defer func() { wantEqual(t, "the panic", recover(), "mpreg: the client has no exact.Local with a string") }()
 	exact.LocalOf[string](client)
+}
+
+func TestViaAndOnlyWithTwoClusters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := func(name string) *mpregtest.Cluster {
+			return mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+				return RegisterBilling(s, billingFunc(func(context.Context) string { return name }))
+			}))
+		}
+		home, away := cluster("home"), cluster("away")
+		own, other := home.Node(0).Server().Client(), away.Client()
+		check := func(ctx context.Context) {
+			wantReceipt(ctx, t, BillingClient{}, "home")
+			wantReceipt(ctx, t, BillingClient{exact.Via(own)}, "home")
+			wantReceipt(ctx, t, BillingClient{exact.Only(own)}, "home")
+			wantReceipt(ctx, t, BillingClient{exact.Only(other)}, "away")
+			wantReceipt(ctx, t, BillingClient{exact.Via(own), exact.Only(other), exact.Via(nil), exact.BareErrors()}, "away")
+			for _, client := range []BillingClient{{exact.Via(other)}, {exact.Only(own), exact.Via(other)}, {exact.Only(nil)}} {
+				_, err := client.Charge(ctx, "ada", 1)
+				testkit.WantError(t, "a call that could mean either cluster", err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+				wantText(t, err, "exact.Only")
+			}
+			wantText(t, lastError(ParcelsClient{exact.Via(other)}.Watch(ctx)), "exact.Only")
+		}
+		check(mpreg.NewContext(t.Context(), own))
+		home.Node(0).Server().MustRegister("check", check)
+		_, err := home.Client().Call(t.Context(), "check")
+		testkit.Must(t, err)
+
+		wantReceipt(t.Context(), t, BillingClient{exact.Only(other)}, "away")
+		wantReceipt(mpreg.NewContext(t.Context(), other.With(mpreg.Timeout(time.Minute))), t, BillingClient{exact.Via(other)}, "away")
+	})
+}
+
+func TestViaAndOnlyKeepTheUser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := mpregtest.NewCluster(t, 1, withUsers)
+		s := c.Node(0).Server()
+		testkit.Must(t, RegisterBilling(s, billingFunc(func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Identity.Name })))
+		check := func(ctx context.Context) {
+			wantReceipt(ctx, t, BillingClient{exact.Via(s.Client())}, "ada")
+			wantReceipt(ctx, t, BillingClient{exact.Only(s.Client())}, "ada")
+		}
+		check(mpreg.NewContext(t.Context(), clientFor(t, s, "ada")))
+		s.MustRegister("check", check)
+		_, err := c.Client(mpreg.WithToken(tokenOf("ada"))).Call(t.Context(), "check")
+		testkit.Must(t, err)
+	})
 }

@@ -69,11 +69,11 @@ var (
 		fineError{30}, &fineError{30}, fineError{}, shelfError("B"), new(shelfError("B")),
 		&loanError{"Emma"}, &lateError{3}, &opError{errors.New("torn")},
 	}
-	notBare = []error{
-		errUnregistered, context.Canceled, context.DeadlineExceeded, mpreg.NotFound, mpreg.Errorf(mpreg.NotFound, "%w", errFull),
-		fmt.Errorf("lending: %w", errFull), errors.Join(errFull, io.EOF), errors.Join(fineError{1}, fineError{2}),
-		&opError{errFull}, &pinError{"ann", 1234},
+	wrapping = []error{
+		mpreg.Errorf(mpreg.NotFound, "%w", errFull), fmt.Errorf("lending: %w", errFull), errors.Join(errFull, io.EOF),
+		errors.Join(fineError{1}, fineError{2}), &opError{errFull}, &pinError{"ann", 1234},
 	}
+	unregistered = []error{errUnregistered, context.Canceled, context.DeadlineExceeded, mpreg.NotFound}
 )
 
 // failingLibrary returns err from each method.
@@ -102,7 +102,7 @@ func (l failingLibrary) Scan(_ context.Context, page io.Reader) ([]byte, error) 
 
 // Hashes passes on the error of a nested call.
 func (failingLibrary) Hashes(ctx context.Context, _ []*Member) (string, error) {
-	_, _, err := LibraryClient{exact.BareErrors()}.Members(ctx, 1)
+	_, _, err := LibraryClient{}.Members(ctx, 1)
 	return "", err
 }
 
@@ -135,28 +135,35 @@ type pages struct{}
 
 func (pages) Read(p []byte) (int, error) { return copy(p, "a"), nil }
 
-func TestBareErrors(t *testing.T) {
+func TestErrorsAreAsInGo(t *testing.T) {
 	var returned error
 	inBothLayouts(t, failingLibrary{err: &returned}.register, func(ctx context.Context, t *testing.T) {
-		each := func(errs []error, isRight func(got, usual error) bool) {
+		each := func(errs []error, isRight func(got error) bool) {
 			for _, returned = range errs {
-				usual := failuresOf(ctx, t)
-				for form, got := range failuresOf(ctx, t, exact.BareErrors(), mpreg.Idempotent()) {
-					if !isRight(got, usual[form]) || mpreg.HTTPStatus(got) != mpreg.HTTPStatus(usual[form]) {
-						t.Errorf("%s: got %#v for %#v", form, got, returned)
-					}
-					e, ok := usual[form].(*mpreg.Error)
-					if !ok || e.Function == "" || form != "nested" && e.Details["mpreg_pointer"] != nil {
-						t.Errorf("%s without the option: got %#v, want the usual *mpreg.Error", form, usual[form])
+				_, byName := mpreg.FromContext(ctx).Call(ctx, string(LibraryMember), 1)
+				if e, ok := byName.(*mpreg.Error); !ok || e.Function == "" {
+					t.Errorf("by name: got %#v, want the usual *mpreg.Error", byName)
+				}
+				for _, opts := range [][]mpreg.CallOption{nil, {exact.BareErrors(), mpreg.Idempotent()}} {
+					for form, got := range failuresOf(ctx, t, opts...) {
+						if !isRight(got) || mpreg.HTTPStatus(got) != mpreg.HTTPStatus(byName) {
+							t.Errorf("%s: got %#v (%[2]v) for %#v", form, got, returned)
+						}
 					}
 				}
 			}
 		}
-		each(sentinels, func(got, _ error) bool { return got == returned })
-		each(typed, func(got, _ error) bool { return reflect.DeepEqual(got, returned) })
-		each(notBare, func(got, usual error) bool {
-			return reflect.TypeOf(got) == reflect.TypeOf(usual) && got.Error() == usual.Error()
+		each(sentinels, func(got error) bool { return got == returned })
+		each(typed, func(got error) bool { return reflect.DeepEqual(got, returned) })
+		each(wrapping, func(got error) bool {
+			_, hasError := errors.AsType[*mpreg.Error](got)
+			text := returned.Error()
+			if e, ok := returned.(*mpreg.Error); ok {
+				text = e.Message
+			}
+			return hasError && got.Error() == text && errors.Is(got, errFull) == errors.Is(returned, errFull)
 		})
+		each(unregistered, func(got error) bool { return reflect.TypeOf(got) == reflect.TypeFor[*mpreg.Error]() })
 	})
 }
 
@@ -171,7 +178,7 @@ func TestBareErrorOfUnknownFormIsAsRegistered(t *testing.T) {
 	inBothLayouts(t, failingLibrary{err: &returned}.register, func(ctx context.Context, t *testing.T) {
 		for _, pair := range [][2]error{{&fineError{30}, fineError{30}}, {shelfError("B"), new(shelfError("B"))}} {
 			returned = pair[0]
-			_, got := LibraryClient{exact.BareErrors()}.Member(ctx, 1)
+			_, got := LibraryClient{}.Member(ctx, 1)
 			wantEqual(t, "the error", got, pair[1])
 		}
 	}, onEachNode(mpreg.WithInterceptors(forget)))
@@ -196,7 +203,7 @@ func TestBareErrorsAndInterceptors(t *testing.T) {
 	} {
 		for _, opt := range []mpreg.ServerOption{mpreg.WithInterceptors(c.Interceptor), mpreg.Intercept(c.Interceptor)} {
 			inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
-				_, _, err := LibraryClient{exact.BareErrors()}.Members(ctx, 1)
+				_, _, err := LibraryClient{}.Members(ctx, 1)
 				wantEqual(t, name, []bool{err == errFull, errors.Is(err, errFull)}, []bool{c.bare, true})
 			}, onEachNode(opt))
 		}
@@ -205,7 +212,7 @@ func TestBareErrorsAndInterceptors(t *testing.T) {
 
 func TestBareErrorsKeepReportOfLostOutput(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
-		wantText(t, LibraryClient{exact.BareErrors()}.Join(ctx, &Member{Name: "failed cycle"}), "are lost")
+		wantText(t, LibraryClient{}.Join(ctx, &Member{Name: "failed cycle"}), "are lost")
 	})
 }
 
@@ -239,6 +246,8 @@ func TestBareErrorOfContext(t *testing.T) {
 		late.deadline = time.Now()
 		wantEqual(t, "at the deadline", append(client, expires).Join(late, waits()), context.DeadlineExceeded)
 
+		testkit.WantError(t, "without the option", LibraryClient{}.Join(canceled, waits()), mpreg.Canceled, mpreg.ExecutedNo)
+
 		err := append(client, mpreg.Timeout(time.Second)).Join(ctx, waits())
 		testkit.WantError(t, "the client's own timeout", err, mpreg.DeadlineExceeded, nil)
 	})
@@ -246,7 +255,7 @@ func TestBareErrorOfContext(t *testing.T) {
 
 func TestBareErrorsWithStreams(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
-		client := LibraryClient{exact.BareErrors()}
+		client := LibraryClient{}
 		stream := client.Watch(ctx, Member{ID: 1})
 		for range 2 {
 			for m, err := range stream {
@@ -254,7 +263,6 @@ func TestBareErrorsWithStreams(t *testing.T) {
 				break
 			}
 		}
-		// A failed input ends the call, so what the method returns is unknown.
 		_, err := client.Count(ctx, membersOf(errFull, Member{}))
 		testkit.WantError(t, "a failed input stream", err, mpreg.Canceled, nil)
 		wantEqual(t, "its cause", errors.Is(err, errFull), true)
@@ -269,7 +277,7 @@ func TestBareErrorOfRetry(t *testing.T) {
 			if node == 0 {
 				return nil
 			}
-			return exact.Register(LibraryMembers, s, func(ctx context.Context, _ int) ([]*Member, int, error) {
+			return _LibraryMembers.Register(s, func(ctx context.Context, _ int) ([]*Member, int, error) {
 				attempt := int(attempts.Add(1))
 				if attempt == 1 {
 					first <- node
@@ -279,7 +287,7 @@ func TestBareErrorOfRetry(t *testing.T) {
 			}, nil, mpreg.Idempotent())
 		}))
 		go func() { c.Node(<-first).Kill() }()
-		_, attempt, err := LibraryClient{exact.Via(c.Node(0).Client()), exact.BareErrors()}.Members(t.Context(), 1)
+		_, attempt, err := LibraryClient{exact.Via(c.Node(0).Client())}.Members(t.Context(), 1)
 		wantEqual(t, "the second attempt", []any{attempt, err}, []any{2, &fineError{2}})
 	})
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
-	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
@@ -47,15 +46,15 @@ func TestAssignedIDsComeBackWithoutTheArgument(t *testing.T) {
 	}, onEachNode(observer))
 }
 
-func TestInterceptorsSeeTheChangedArgument(t *testing.T) {
+func TestInterceptorsSeeThePlainResult(t *testing.T) {
 	var seen atomic.Int64
 	looking := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)
-			var output LibraryImportOutput
+			var imported int
 			if err == nil && inv.Function == string(LibraryImport) {
-				testkit.Must(t, v.Decode(&output))
-				wantEqual(t, "the output", []any{len(output.Arg1), output.Changed[99]}, []any{100, []string{"1", "99", "*", "id"}})
+				testkit.Must(t, v.Decode(&imported))
+				wantEqual(t, "the result", imported, 100)
 				seen.Add(1)
 			}
 			return v, err
@@ -65,7 +64,7 @@ func TestInterceptorsSeeTheChangedArgument(t *testing.T) {
 		return func(ctx context.Context, t *testing.T) {
 			seen.Store(0)
 			if _, err := importMembers(ctx, client); err != nil || seen.Load() == 0 {
-				t.Errorf("got %v, and %d outputs", err, seen.Load())
+				t.Errorf("got %v, and %d results", err, seen.Load())
 			}
 		}
 	}
@@ -75,12 +74,11 @@ func TestInterceptorsSeeTheChangedArgument(t *testing.T) {
 
 // The IDs would otherwise go to the wrong members.
 func TestChangesToAListThatAnAuthorizerHasShortenedAreRejected(t *testing.T) {
-	dropFirst := mpreg.WithAuthorizer(func(_ context.Context, inv *mpreg.Invocation) (err error) {
-		var members []mpreg.Value
-		if inv.Function == string(LibraryImport) && inv.Args[0].Decode(&members) == nil {
-			inv.Args[0], err = codec.Encode(codec.CBOR{}, members[1:])
+	dropFirst := mpreg.WithAuthorizer(func(_ context.Context, inv *mpreg.Invocation) error {
+		if inv.Function == string(LibraryImport) && len(inv.Args) == 100 {
+			inv.Args = inv.Args[1:]
 		}
-		return err
+		return nil
 	})
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 		members, err := importMembers(ctx, nil)
@@ -94,8 +92,8 @@ func TestChangesToAListThatAnAuthorizerHasShortenedAreRejected(t *testing.T) {
 func TestItemThatCannotBeSentEndsAnInputStream(t *testing.T) {
 	inBothLayouts(t, nil, func(ctx context.Context, t *testing.T) {
 		_, err := LibraryClient{}.Count(ctx, membersOf(nil, Member{}, Member{Notes: map[string]any{"age": 36}}, Member{}))
-		testkit.WantError(t, "the call", err, mpreg.Canceled, mpreg.ExecutedYes)
-		wantText(t, err, "an any holds the type int")
+		testkit.WantError(t, "the call", err, mpreg.InvalidArgument, mpreg.ExecutedYes)
+		wantText(t, err, "an any holds")
 	})
 }
 
@@ -112,7 +110,7 @@ func TestStreamSendsItsArgumentsAsTheyWereGiven(t *testing.T) {
 	})
 }
 
-// These are two versions of a struct, with the types that the generator would write for them.
+// These are two versions of a struct.
 type (
 	narrow struct {
 		Name string
@@ -122,36 +120,21 @@ type (
 		Name string
 		ID   int
 	}
-	savedOutput[T any] struct {
-		Result  int        `json:"result"`
-		Arg1    *T         `json:"arg1,omitzero"`
-		Changed [][]string `json:"changed,omitzero"`
-	}
-	narrowMirror struct {
-		Name string `json:"name"`
-		ID   int8   `json:"id"`
-	}
-	wideMirror struct {
-		Name string `json:"name"`
-		ID   int    `json:"id"`
-	}
 )
 
 func TestPatchThatDoesNotFitChangesNothing(t *testing.T) {
-	const (
-		provided mpreg.Def[func(context.Context, *wideMirror) (savedOutput[wideMirror], error)]     = "save"
-		called   mpreg.Def[func(context.Context, *narrowMirror) (savedOutput[narrowMirror], error)] = "save"
-	)
+	provided := declare[func(context.Context, *wide) (int, error)]("save", "record*;result")
+	called := declare[func(context.Context, *narrow) (int, error)]("save", "record*;result")
 	register := func(s *mpreg.Server) error {
-		return exact.Register(provided, s, func(_ context.Context, w *wide) (int, error) {
+		return provided.Register(s, func(_ context.Context, w *wide) (int, error) {
 			w.Name, w.ID = "ada", 1000
 			return 1, nil
 		}, nil)
 	}
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
 		arg, result := new(narrow), 0
-		err := exact.Call(ctx, called, nil, []any{&arg}, &result)
-		wantText(t, err, "args[0]: id: the provider reports a change that does not fit int8")
+		err := called.Call(ctx, nil, []any{&arg}, &result)
+		wantText(t, err, "args[0]: ID: the provider reports a change that does not fit int8")
 		wantEqual(t, "the argument and the result", []any{*arg, result}, []any{narrow{}, 0})
 	})
 }
@@ -172,15 +155,15 @@ func (k *inlineKey) UnmarshalBinary(data []byte) error {
 }
 
 func TestValuesThatPointIntoThemselvesOutliveTheCall(t *testing.T) {
-	type mirrors = func(yield func([]byte, error) bool)
-	const keep mpreg.Def[func(context.Context, []byte, mirrors) mirrors] = "keep"
+	type stream = iter.Seq2[inlineKey, error]
+	keep := declare[func(context.Context, inlineKey, stream) stream]("keep", "first-,rest-;result")
 	keys := func(yield func(inlineKey, error) bool) {
 		_ = yield(inlineKey{data: []byte("one")}, nil) && yield(inlineKey{data: []byte("two")}, nil)
 	}
 	var provided []inlineKey
 	register := func(s *mpreg.Server) error {
 		provided = nil
-		return exact.Register(keep, s, func(_ context.Context, first inlineKey, rest iter.Seq2[inlineKey, error]) iter.Seq2[inlineKey, error] {
+		return keep.Register(s, func(_ context.Context, first inlineKey, rest iter.Seq2[inlineKey, error]) iter.Seq2[inlineKey, error] {
 			provided = append(provided, first)
 			for k := range rest {
 				provided = append(provided, k)
@@ -190,10 +173,10 @@ func TestValuesThatPointIntoThemselvesOutliveTheCall(t *testing.T) {
 	}
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
 		first, rest := inlineKey{data: []byte("zero")}, iter.Seq2[inlineKey, error](keys)
-		var stream iter.Seq2[inlineKey, error]
-		testkit.Must(t, exact.Call(ctx, keep, nil, []any{&first, &rest}, &stream))
+		var items stream
+		testkit.Must(t, keep.Call(ctx, nil, []any{&first, &rest}, &items))
 		var kept []inlineKey
-		for k, err := range stream {
+		for k, err := range items {
 			testkit.Must(t, err)
 			kept = append(kept, k)
 		}

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/exact"
-	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -92,22 +90,23 @@ func TestOutputIsDroppedWithItsError(t *testing.T) {
 	}
 }
 
-// Both outputs have the same type and the same key, so a mix-up would go unnoticed.
+var outer = declare[func(context.Context, int) ([]*Wallet, error)]("outer", "limit;result")
+
+// Both outputs have a list as "result", and the same key, so a mix-up would go unnoticed.
 func TestOutputOfNestedCallStaysWithItsCaller(t *testing.T) {
-	const outer = mpreg.Def[func(context.Context, int) (LibraryMembersOutput, error)]("outer")
 	register := func(s *mpreg.Server) error {
-		return errors.Join(registerLibrary(s), exact.Register(outer, s, func(ctx context.Context, limit int) ([]*Member, int, error) {
+		return errors.Join(registerLibrary(s), outer.Register(s, func(ctx context.Context, limit int) ([]*Wallet, error) {
 			_, _, err := LibraryClient{}.Members(ctx, limit)
-			return nil, 0, err
+			return nil, err
 		}, nil))
 	}
 	for name, wrap := range wrappers {
 		t.Run(name, func(t *testing.T) {
 			inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
-				var total int
-				err := exact.Call(ctx, outer, nil, []any{new(1)}, new([]*Member), &total)
-				wantEqual(t, "the result and the error", []any{total, errors.Is(err, errFull)}, []any{0, true})
-				_, err = mpreg.FromContext(ctx).Call(ctx, string(outer), 1)
+				var wallets []*Wallet
+				err := outer.Call(ctx, nil, []any{new(1)}, &wallets)
+				wantEqual(t, "the result and the error", []any{len(wallets), errors.Is(err, errFull)}, []any{0, true})
+				_, err = mpreg.FromContext(ctx).Call(ctx, "outer", 1)
 				for ; err != nil; err = errors.Unwrap(err) {
 					if text := fmt.Sprintf("%#v", err); strings.Contains(text, outputDetail) {
 						t.Errorf("another caller got %s", text)
@@ -119,16 +118,15 @@ func TestOutputOfNestedCallStaysWithItsCaller(t *testing.T) {
 }
 
 func TestOutputOfInterceptorsOwnCallIsIgnored(t *testing.T) {
-	const outer = mpreg.Def[func(context.Context, int) (LibraryMembersOutput, error)]("outer")
 	register := func(s *mpreg.Server) error {
-		return errors.Join(registerLibrary(s), exact.Register(outer, s, func(context.Context, int) ([]*Member, int, error) {
-			return nil, 0, errFull
+		return errors.Join(registerLibrary(s), outer.Register(s, func(context.Context, int) ([]*Wallet, error) {
+			return nil, errFull
 		}, nil))
 	}
 	audit := func(next mpreg.Invoker) mpreg.Invoker {
 		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
 			v, err := next(ctx, inv)
-			if inv.Function == string(outer) {
+			if inv.Function == "outer" {
 				_, _, own := LibraryClient{mpreg.Intercept(mapErrors(withCode))}.Members(ctx, 1)
 				err = errors.Join(err, own)
 			}
@@ -137,9 +135,9 @@ func TestOutputOfInterceptorsOwnCallIsIgnored(t *testing.T) {
 	}
 	for _, opt := range []mpreg.ServerOption{mpreg.WithInterceptors(audit), mpreg.Intercept(audit)} {
 		inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
-			var total int
-			err := exact.Call(ctx, outer, nil, []any{new(1)}, new([]*Member), &total)
-			wantEqual(t, "the result and the error", []any{total, errors.Is(err, errFull)}, []any{0, true})
+			var wallets []*Wallet
+			err := outer.Call(ctx, nil, []any{new(1)}, &wallets)
+			wantEqual(t, "the result and the error", []any{len(wallets), errors.Is(err, errFull)}, []any{0, true})
 		}, onEachNode(opt))
 	}
 }
@@ -169,19 +167,15 @@ func TestInvalidTextBesideErrorIsReported(t *testing.T) {
 	testTextBesideError(t, map[int]string{1: "café"}, true)
 }
 
-type outputOf[T any] struct {
-	Result T `json:"result"`
-}
-
 func testTextBesideError[T any](t *testing.T, result T, arrives bool) {
-	def := mpreg.Def[func(context.Context) (outputOf[T], error)]("next")
+	def := declare[func(context.Context) (T, error)]("next", ";result")
 	register := func(s *mpreg.Server) error {
-		return exact.Register(def, s, func(context.Context) (T, error) { return result, errFull }, nil)
+		return def.Register(s, func(context.Context) (T, error) { return result, errFull }, nil)
 	}
 	inBothLayouts(t, register, func(ctx context.Context, t *testing.T) {
 		var got, want T
-		err := exact.Call(ctx, def, nil, nil, &got)
-		testkit.WantError(t, "the method's error", err, mpreg.Code(2101), mpreg.ExecutedYes)
+		err := def.Call(ctx, nil, nil, &got)
+		wantEqual(t, "the method's error", errors.Is(err, errFull), true)
 		if arrives {
 			want = result
 		} else {
