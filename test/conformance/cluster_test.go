@@ -178,7 +178,7 @@ func (c *cluster) endpoint(token string) endpoint {
 func writeAccessFile(t *testing.T, p path, name string) *access.File {
 	allowed := functions(nil, nil)
 	delete(allowed, "forbidden")
-	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report", "servicetest.*"} {
+	for _, name := range []string{"missing", "mpreg.describe", "payroll", "report", "editor.*", "parcels.*", "rates.*", "parcels.List", "rates.Quote"} {
 		allowed[name] = function{}
 	}
 	for _, name := range slices.Collect(maps.Keys(allowed)) {
