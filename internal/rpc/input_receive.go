@@ -187,6 +187,10 @@ func (r *InputReceiver) End(items int64) {
 		r.finish(io.EOF)
 		return
 	}
+	if items == wire.FailedInput {
+		r.Fail(rpcerr.New(rpcerr.Canceled, rpcerr.ExecutedYes, "the caller's input stream has failed"))
+		return
+	}
 	r.Fail(rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedYes, "incomplete input stream: the caller reported %d items, received %d", items, r.count))
 }
 

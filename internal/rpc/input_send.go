@@ -48,6 +48,9 @@ type InputSender[ID any] struct {
 	running sync.WaitGroup
 	pulled  atomic.Bool // set under mu
 
+	// awaits keeps the call running if the source fails, because a generated client gets results beside an error.
+	awaits bool
+
 	mu       sync.Mutex
 	observer WaitObserver // the claimed source, if it is one
 	stopped  bool
@@ -97,12 +100,16 @@ func (s *InputSender[ID]) send(id ID, source wire.Source) *rpcerr.Error {
 		return nil
 	}
 	var count int64
+	var rejected error
 	err := chunk.Push(s.ctx, source, func(item codec.Value) error {
 		count++
-		return s.sendItem(id, count-1, item)
+		rejected = s.sendItem(id, count-1, item)
+		return rejected
 	})
 	switch {
 	case errors.Is(err, ErrNotSent):
+	case err != nil && rejected == nil && s.awaits:
+		s.writer.WriteEnd(s.ctx, id, wire.FailedInput)
 	case err != nil:
 		return frameError(err).WithExecuted(rpcerr.ExecutedYes)
 	default:
