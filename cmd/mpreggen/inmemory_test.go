@@ -1,9 +1,11 @@
 package main
 
 import (
+	"errors"
 	"go/parser"
 	"go/token"
 	"go/types"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -18,66 +20,41 @@ import (
 const shopPath = "example.com/shop"
 
 var outlines = map[string]string{
-	"context":       `package context; type Context interface{ Err() error }`,
-	"encoding/json": `package json; type Number string`,
-	"errors":        `package errors; func Join(...error) error { return nil }`,
-	"io":            `package io; type Reader interface{ Read([]byte) (int, error) }; type Writer interface{ Write([]byte) (int, error) }`,
-	"slices":        `package slices; func Concat[S any](s ...S) S { return s[0] }`,
+	"context": `package context; type Context interface{ Err() error }`,
+	"errors":  `package errors; func Join(...error) error { return nil }`,
+	"io":      `package io; type Reader interface{ Read([]byte) (int, error) }; type Writer interface{ Write([]byte) (int, error) }`,
+	"slices":  `package slices; func Concat[S any](s ...S) S { return s[0] }`,
 	"sync": `package sync; type Mutex struct{ n int }; type RWMutex struct{ n int }; type Once struct{ n int }
-		type Map struct{ mu Mutex }`,
-	"time": `package time; type Time struct{ n *int }; type Month int; const May Month = 5; type Span struct{ N int }
-		 func (Time) IsZero() bool { return false };` + methodPair("Text", "Time"),
+		type Map struct{ of map[int]int }`,
+	"time": `package time; type Time struct{ n *int }; type Month int; const (April Month = iota; May);` + methodPair("Text", "Time"),
 
 	"github.com/mpreg/mpreg": `package mpreg
 		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string)
-		func (Def[F]) Register(*Server, F, []string, ...FuncOption) error { return nil }
-		func (Def[F]) Bind(any, ...CallOption) (f F) { return }
-		var (Isolated func() FuncOption; Params, Doc func(...string) FuncOption; FromContext func(interface{ Err() error }) any)`,
+		var (Isolated func() FuncOption; Params, Doc func(...string) FuncOption)`,
 	"github.com/mpreg/mpreg/exact": `package exact; import "github.com/mpreg/mpreg"
-		func Register[F any](mpreg.Def[F], *mpreg.Server, any, []string, ...mpreg.FuncOption) error { return nil }
-		func Call[F any](interface{ Err() error }, mpreg.Def[F], []mpreg.CallOption, []any, ...any) error { return nil }
-		func Declare[F any](mpreg.Def[F], any) {}
+		type (Form struct{}; Method struct{})
+		func NewForm(send, accept []string) Form { return Form{} }
+		func NewMethod[F any](mpreg.Def[F], any, Form, string) Method { return Method{} }
+		func (Method) Register(*mpreg.Server, any, []string, ...mpreg.FuncOption) error { return nil }
+		func (Method) Call(interface{ Err() error }, []mpreg.CallOption, []any, ...any) error { return nil }
 		func DeclareItem[T any]() {}
-		func DeclareConstants[T any](map[string]T) {}
-		var ToMirror, FromMirror func(any, any) error`,
+		func DeclareConstants[T any](map[string]T) {}`,
+	"github.com/mpreg/mpreg/mpregproto": `package mpregproto`,
 
 	"example.com/other/time": `package time; type Zone int`,
 
-	"example.com/lib/internal/in": `package in; type Code int; type Part struct{ N int }; type Key struct{ n int };` + methodPair("Text", "Key"),
-	"example.com/lib": `package lib; import ("sync"; "example.com/lib/internal/in")
+	"example.com/lib": `package lib
 		type (
+			User struct{ N int; Hash string 'json:"-"' }
 			Open struct{ N int; cache int }
-			Hiding struct{ Parts []struct{ Hash string 'json:"-"' }; cache int }
-			HidingEmbedded struct{ secrets; cache int }
-			HidingUnsent struct{ N int; cache secrets }
-			secrets struct{ Hash string 'json:"-"' }
-			Tree struct{ Next *Tree; cache int }
-			Inner struct{ Code in.Code; Part in.Part }
-			InnerKey struct{ Key in.Key }
-			level int
-			Level = level
-			Box[T any] struct{ t *T }
-			Boxes struct{ Of Box[level] }
-			Nested struct{ Of Box[map[int][]struct{ F func(level) }] }
-			Keyed struct{ Of Box[map[level]int] }
-			ViaAlias struct{ Of duration }
-			duration = Seconds
-			Seconds int
-			Private struct{ Part part }
-			part struct{ N int }
-			User struct{ N int }
-			Partial struct{ N, n int }
-			Hooked struct{ Done func() }
 			Loose struct{ ID string; Key any }
-			Locked struct{ N int; mu sync.Mutex }
-			Sealed struct{ N int; Cache *part 'mpreg:"-"'; mu sync.Mutex }
 			Option[T any] struct{ ok bool; value T }
 			Color int
 			sealer interface{ seal(interface{ Err() error }) error }
 			Service interface{ sealer }
 		)
 		const (Red Color = iota; Green; colors)
-		` + methodPair("JSON", "Loose", "Option[T]", "Open", "Hiding", "HidingEmbedded", "HidingUnsent", "Tree", "Box[T]"),
+		` + methodPair("JSON", "Loose", "Option[T]", "Open"),
 }
 
 // methodPair returns the marshal and unmarshal methods of a format for the named types.
@@ -101,9 +78,6 @@ func newMemoryLoader(t *testing.T) *memoryLoader {
 }
 
 func (l *memoryLoader) Import(path string) (*types.Package, error) {
-	if path == "unsafe" {
-		return types.Unsafe, nil
-	}
 	if l.loaded[path] == nil {
 		pkg, err := l.check(path, outlines[path])
 		testkit.Must(l.t, err)
@@ -122,7 +96,7 @@ func (l *memoryLoader) check(path string, texts ...string) (pkg *packages.Packag
 		if i == 0 {
 			text = strings.ReplaceAll(text, "'", "`")
 		}
-		file, err := parser.ParseFile(l.files, "source.go", text, parser.ParseComments|parser.SkipObjectResolution)
+		file, err := parser.ParseFile(l.files, filepath.Base(path)+".go", text, parser.ParseComments|parser.SkipObjectResolution)
 		testkit.Must(l.t, err)
 		pkg.Syntax = append(pkg.Syntax, file)
 	}
@@ -130,31 +104,27 @@ func (l *memoryLoader) check(path string, texts ...string) (pkg *packages.Packag
 	return pkg, err
 }
 
-const shopHeader = `package shop
-	import ("context"; "encoding/json"; "io"; "sync"; "time"; "example.com/lib"; zones "example.com/other/time")
-	type C = context.Context
-	type Seq[T any] = func(func(T, error) bool)
-	var _, _, _, _, _, _ = json.Number(""), io.Reader(nil), sync.Once{}, time.Time{}, lib.User{}, zones.Zone(0)
-`
+// shopHeader has no line break at its end, so the declarations of a test begin on line 1.
+const shopHeader = `package shop; import ("context"; "io"; "sync"; "time"; "example.com/lib"; zones "example.com/other/time"); ` +
+	`type C = context.Context; type Seq[T any] = func(func(T, error) bool); ` +
+	`var _, _, _, _, _ = io.Reader(nil), sync.Once{}, time.Time{}, lib.User{}, zones.Zone(0); `
 
 // A generated is the outcome of generating the interface S.
 type generated struct {
-	source   string
-	text     string // with single spaces between its words
-	warnings []string
-	err      error
+	text string // with single spaces between its words
+	err  error
 }
 
 // generateInMemory generates the interface S of the given declarations, and checks that any output compiles.
-func generateInMemory(t *testing.T, exact bool, declarations string) (out generated) {
+func generateInMemory(t *testing.T, exact bool, declarations string) generated {
 	t.Helper()
 	l := newMemoryLoader(t)
 	pkg, _ := l.check(shopPath, shopHeader+declarations)
 	pkg.Imports, pkg.Module = l.loaded, new(packages.Module)
 	src := source{pkg}
-	o := options{prefix: "shop", exact: exact, warn: func(err error) { out.warnings = append(out.warnings, err.Error()) }}
-	s, err := (&generator{options: o, src: src, dst: newDestination(pkg), losses: newLossFinder(src, o.warn)}).newService("S")
-	if err != nil {
+	directives, mistakes := readDirectives(src)
+	s, err := (&generator{exact: exact, src: src, dst: newDestination(pkg), directives: directives}).newService("S", "shop")
+	if err := errors.Join(mistakes, err); err != nil {
 		return generated{err: err}
 	}
 	text, err := s.render("// Generated.")
@@ -162,9 +132,7 @@ func generateInMemory(t *testing.T, exact bool, declarations string) (out genera
 	if _, err := l.check(shopPath, shopHeader+declarations, string(text)); err != nil {
 		t.Errorf("the output for %s does not compile: %v\n%s", declarations, err, text)
 	}
-	out.source = string(text)
-	out.text = strings.ReplaceAll(strings.Join(strings.Fields(string(text)), " "), "`", "'")
-	return out
+	return generated{text: strings.ReplaceAll(strings.Join(strings.Fields(string(text)), " "), "`", "'")}
 }
 
 // A rule says what the generator makes of some declarations.
@@ -176,6 +144,11 @@ type rule struct {
 // taking returns an interface S whose method has a parameter of the given type, and further declarations.
 func taking(param string, declarations ...string) string {
 	return having("Do(c C, v "+param+") error", declarations...)
+}
+
+// returning is like taking for a result, which needs no directive for its changes.
+func returning(result string, declarations ...string) string {
+	return having("Do(C) ("+result+", error)", declarations...)
 }
 
 // having returns an interface S with the given methods, and further declarations.

@@ -1,11 +1,6 @@
 package main
 
-import (
-	"regexp"
-	"slices"
-	"strings"
-	"testing"
-)
+import "testing"
 
 func TestInterfacesThatAreRefused(t *testing.T) {
 	const function = "the function type"
@@ -46,105 +41,83 @@ func TestInterfacesThatAreRefused(t *testing.T) {
 			{taking("func(func(int, error))"), function},
 			{taking("func(func(int, error) int)"), function},
 			{taking("func(func(int, int) bool)"), function},
+
+			{taking("struct{ n int }"), "always arrive empty"},
+			{taking("[]*T", "type T struct{ base }; type base struct{ n int }"), "parameter v: shop.T would always arrive empty"},
+			{taking("T", "type T struct{ N int 'json:\"-\"' }\n//mpreggen:accept T.N"), "parameter v: shop.T would always arrive empty"},
+			{taking("map[T]int", "type T struct{ N int }; func (*T) UnmarshalText([]byte) error"), "the keys of"},
+			{taking("[]uintptr"), "uintptr cannot be sent"},
+			{taking("map[string]error"), "the interface error"},
+			{taking("map[T]int", "type T struct{ N int }"), "the keys of"},
+			{taking("T", "type T struct{ base }; type base struct{ Done func() }"), "field Done: "},
+			{taking("T", "type T struct{ MarshalJSON, UnmarshalJSON func() }"), function},
+			{having("Do() error"), "shop.go:2:1: S.Do: a remote call needs a context; add a context.Context as the first parameter; " +
+				"or keep the method local by declaring it on SClient yourself"},
+			{"type S = lib.Service", "keep the method local by generating for an interface of your own that omits it"},
 		})
 	}
-	wantRefusals(t, false, []rule{
-		{having("Do(C) (int, int, error)"), "use -exact"},
-		{taking("struct{ n int }"), "always arrive empty"},
-		{taking("T", "type T struct{ base }; type base struct{ Done func() }"), "field Done: "},
-		{taking("T", "type T struct{ base 'json:\"b\"' }; type base struct{ Done func() }"), "field base: field Done: "},
-	})
-	wantRefusals(t, true, []rule{{taking("*int", "var SDoOutput, SDoOutputMirror int"), "SDoOutput is already declared"}})
 }
 
-func TestValuesThatNeedNoExact(t *testing.T) {
+func TestValuesThatNeedNoDirective(t *testing.T) {
 	var rules []rule
-	for _, param := range []string{
-		"any", "struct{}", "io.Reader", "Seq[int]", "time.Time", "map[time.Time]int", "map[uint8]int", "Tree", "Loop", "Harmless",
-	} {
-		rules = append(rules, rule{taking(param, `
-			type Tree struct{ Children []Tree }
-			type Loop struct{ *Loop; N int }
-			type Harmless struct{ Mu sync.Mutex; Done func() 'json:"-"'; stop chan int }`), "(c C, v " + param + ") error]"})
+	for _, param := range []string{"int", "struct{}", "io.Reader", "Seq[int]", "time.Time", "[2]T", "lib.Option[string]"} {
+		rules = append(rules, rule{
+			taking(param, `type T struct{ N int; Mu sync.Mutex; Done func() 'mpreg:"-"' }`), "(c C, v " + param + ") error]",
+		})
 	}
-	wantOutputs(t, false, append(rules, rule{taking("...int"), "(c, v...)"}))
+	wantOutputs(t, false, rules)
+}
+
+func TestShapesOfResults(t *testing.T) {
+	const changes = "//mpreggen:changes S"
+	wantOutputs(t, false, []rule{
+		{having("Do(C) (n int, err error)"), "(ctx C) (int, error)]"},
+		{having("Do(C) (int, string, error)"), `(struct { Result int "json:\"result\"" Result2 string "json:\"result2\"" }, error)]`},
+		{having("Do(C) (net, Net, _x int, err error)"), `Net int "json:\"net\"" Net_ int "json:\"Net\"" X_x int "json:\"_x\""`},
+		{taking("*int", changes), "(c C, v *int) (*int, error)]"},
+		{taking("*int", "//mpreggen:readonly S"), "(c C, v *int) error]"},
+		{having("Do(c C, a *int, n int, b []int) error", changes), `(struct { A *int "json:\"a\"" B []int "json:\"b\"" }, error)]`},
+		{having("Do(c C, a *int) (string, error)", changes), "(c C, a *int) (string, error)]"},
+		{having("Do(C) Seq[int]; Redo(C) (Seq[int], error)"), "func init() { exact.DeclareItem[int]() }"},
+	})
 }
 
 // Callers in other languages pass arguments by these names, and the wrong one would fill the wrong parameter.
 func TestKeywords(t *testing.T) {
-	for _, exact := range []bool{false, true} {
-		wantOutputs(t, exact, []rule{
-			{having("Do(C, int) error"), "options(r.DoOptions)"},
-			{having("Do(_ C, _, b, arg1 int) error"), `Params("arg1_", "b", "arg1")`},
-			{having("Do(_ C, id, N, n int, last *T) error", "type T struct{ ID int 'json:\"id\"'; N int }"), `Params("id_", "N_", "n", "last")`},
-			{having("Do(_ C, userId int, last *T) error", "type T struct{ ID int 'protobuf:\"x,json=userId\"' }; func (*T) ProtoReflect() {}"),
-				`Params("userId_", "last")`},
-			{having("Do(mpreg C, exact, SDo, any, nil, c, err, result int) (int, error)"), `Params("exact", "SDo", "any", "nil", "c", "err", "result")`},
-			{having("// Do acts.\nDo(C) error\nUndo(C) error // Undo reverts."), `Doc("Undo reverts.")`},
-		})
-	}
+	wantOutputs(t, true, []rule{
+		{having("Do(C, int) error"), "options(r.DoOptions)"},
+		{having("Do(_ C, _, b, arg1 int) error"), `Params("arg1_", "b", "arg1")`},
+		{having("Do(_ C, id, N, n int, last *T) error", "type T struct{ ID int 'json:\"id\"'; N int }"), `Params("id_", "N_", "n", "last")`},
+		{having("Do(_ C, userId int, last *T) error", "type T struct{ ID int 'protobuf:\"x,json=userId\"' }; func (*T) ProtoReflect() {}"),
+			`Params("userId_", "last")`},
+		{having("Do(mpreg C, exact, SDo, any, nil, c, err, result int) (int, error)"), `Params("exact", "SDo", "any", "nil", "c", "err", "result")`},
+		{having("// Do acts.\nDo(C) error\nUndo(C) error // Undo reverts."), `Doc("Undo reverts.")`},
+	})
 }
 
-func TestExactClientPassesOnAllVariables(t *testing.T) {
+func TestClientPassesOnAllVariables(t *testing.T) {
 	wantOutputs(t, true, []rule{{
 		having("Do(ctx C, a int, b ...string) (int, string, error)"),
-		"{ err = exact.Call(ctx, SDo, c, []any{&a, &b}, &result, &result2) return result, result2, err }",
+		"{ err = _SDo.Call(ctx, c, []any{&a, &b}, &result, &result2) return result, result2, err }",
 	}})
 }
 
 func TestNamesDoNotCollide(t *testing.T) {
-	for _, exact := range []bool{false, true} {
-		wantOutputs(t, exact, []rule{
-			{having("Do(C, time.Time, zones.Zone) error"), `time2 "example.com/other/time"`},
-			{having("Do(C) error", "var mpreg, slices int"), `mpreg2 "github.com/mpreg/mpreg"`},
-			{having("Client(C) error"), "const SClientDef "},
-		})
-	}
+	wantOutputs(t, false, []rule{
+		{having("Do(C, time.Time, zones.Zone) error"), `time2 "example.com/other/time"`},
+		{having("Do(C) error", "var mpreg, slices, exact int"), `mpreg2 "github.com/mpreg/mpreg"`},
+		{having("Client(C) error"), "const SClientDef "},
+		{having("Do(c C, _SDo int) error"), "_SDo.Call("},
+	})
 }
 
-func TestSubjectsOfWarnings(t *testing.T) {
-	const person = "type Person struct{ ID int }"
-	subject := regexp.MustCompile(`accept (\S+)$`)
-	for _, r := range []rule{
-		{taking("*Person", person), "S.Do"},
-		{taking("*[]int"), "S.Do"},
-		{taking("map[string]*Person", person), "S.Do"},
-		{having("Do(C, *Person) (*int, error)", person), "S.Do"},
-		{having("Do(C, *Person) (*Person, error)", person), ""},
-		{having("Do(C, *Person) (**int, error)", person), "S.Do"},
-		{having("Do(C, *P) error", "type P *P"), "P S.Do"},
-		{taking("*Person", person, "//mpreggen:accept Other S.Do"), ""},
-		{taking("*T", "type T struct{ N, n int }; func (*T) ProtoReflect() {}"), ""},
-		{having("Do(C) Seq[[]T]", "type T struct{ N, n int; Next *T }"), "T.n"},
-		{having("Do(C, T, T) error; Undo(C, T) error", "type T struct{ N, n int }"), "T.n"},
-		{taking("T", "type T struct{ N int; base; named base }; type base struct{ M, m int }"), "T.named base.m"},
-		{taking("T", "type T struct{ N int; count }; type count int"), "T.count"},
-		{taking("T", "type T struct{ N int; base 'json:\"-\"'; n int 'json:\"-\"' }; type base struct{ M int }"), "T.base T.n"},
-		{taking("T", "type T struct{ N int; once *sync.Once; stop chan int; mu sync.Mutex; _ int }"), ""},
-		{taking("T", "type T struct{ N, n int; Person; ID int }", person, methodPair("JSON", "T")), ""},
-		{taking("T", "type T struct{ N int; n int 'json:\"-\"' }", methodPair("JSON", "T")), ""},
-		{taking("T", "type T struct{ n int }", methodPair("Binary", "T")), ""},
-		{taking("T", "type T struct{ N, n int }", methodPair("Binary", "T")), "T.n"},
-		{taking("T", "type T struct{ N int; U U }; type U struct{ n int }"), "U.n"},
-		{taking("T", "type T []struct{ N, n int }", methodPair("JSON", "T")), ""},
-		{taking("T", "type T int; func (T) MarshalText() ([]byte, error) { return nil, nil }"), "T"},
-		{taking("T", "type T struct{ Person; ID int }", person), "T.ID"},
-		{taking("T", "type T struct{ Person 'json:\"p\"'; ID int }", person), ""},
-		{taking("lib.InnerKey"), ""},
-		{taking("lib.Partial"), "lib.Partial.n"},
-		{taking("*int"), ""},
-		{taking("A", "type A = T; type T struct{ N, n int }"), "T.n"},
-		{taking("T", "type T struct{ N int; Done func() 'json:\"-\"' }"), ""},
-		{taking("T", "type T struct{ Count; N int 'json:\"Count\"' }; type Count int"), "T.N"},
-	} {
-		got := generateInMemory(t, false, r.declarations)
-		var subjects []string
-		for _, warning := range got.warnings {
-			subjects = append(subjects, subject.FindStringSubmatch(warning)[1])
-		}
-		slices.Sort(subjects)
-		if got.err != nil || strings.Join(subjects, " ") != r.want {
-			t.Errorf("with\n%s\ngot %v and the warnings %q, want some about %q", r.declarations, got.err, got.warnings, r.want)
-		}
-	}
+// Without that import, a message would be sent as a plain struct, or not at all.
+func TestMessagesImportTheirCodec(t *testing.T) {
+	const message, imported = "type M struct{ N, n int }; func (*M) ProtoReflect() {}", `_ "github.com/mpreg/mpreg/mpregproto"`
+	wantOutputs(t, true, []rule{
+		{taking("*M", message), imported},
+		{having("Do(C) Seq[map[int]*M]", message), imported},
+		{returning("T", message, `type T struct{ N int; Hidden []*M 'json:"-"' }`), imported},
+		{returning("int", message), `"github.com/mpreg/mpreg/exact" )`},
+	})
 }
