@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/marshaler"
 	"github.com/mpreg/mpreg/internal/structfield"
 )
 
 // mayConfuseOutdated reports whether a caller with the previous release's -exact code, which had its own form of every value,
 // could get a wrong value or send one. Nothing in its graphs and streams shows that form, so a provider must judge by the types.
 func (m *Method) mayConfuseOutdated(types []reflect.Type) bool {
-	if m.Changes || m.Type.IsVariadic() {
+	if m.Changes || m.Type.IsVariadic() || len(m.Results) > 1 {
 		return true
 	}
 	// Such a caller takes any result for an object around the real one.
@@ -30,11 +31,14 @@ func (m *Method) mayConfuseOutdated(types []reflect.Type) bool {
 		switch {
 		case m.Form.UsesMethods(t):
 			return t.Kind() != reflect.Array && !protohook.IsMessage(t) && (t.Kind() != reflect.Struct || !isOpaque(t))
+		case t.Kind() != reflect.Pointer && marshaler.Of(t).DecodeCBOR != marshaler.None: // only the public JSON uses that method
+			return true
 		case t.Kind() == reflect.Pointer:
 			return slices.Contains([]reflect.Kind{reflect.Pointer, reflect.Slice, reflect.Map, reflect.Interface}, t.Elem().Kind())
 		case t.Kind() == reflect.Struct:
 			return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool {
-				return f.Anonymous && !IsLocal(f) || f.Tag.Get("cbor") != ""
+				mayBeEmpty := f.Type.Kind() == reflect.Slice || f.Type.Kind() == reflect.Map
+				return f.Anonymous && !IsLocal(f) || f.Tag.Get("cbor") != "" || mayBeEmpty && strings.Contains(f.Tag.Get("json"), ",omitempty")
 			})
 		}
 		return false
