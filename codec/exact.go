@@ -244,7 +244,13 @@ func lossCheck(s *source) func(reflect.Value) error {
 		isWithin := func(g sourceField) bool {
 			return len(g.index) > len(f.Index) && slices.Equal(g.index[:len(f.Index)], f.Index)
 		}
-		isAlwaysWritten := func(g sourceField) bool { return isWithin(g) && !g.omitEmpty && g.isZero == nil }
+		isAlwaysWritten := func(g sourceField) bool {
+			if !isWithin(g) {
+				return false
+			}
+			part, isReached := fieldAt(reflect.New(f.Type.Elem()), g.index[len(f.Index):])
+			return isReached && !(g.omitEmpty && g.isEmpty(part)) && g.isZero == nil
+		}
 		if f.Type.Kind() == reflect.Pointer && slices.ContainsFunc(s.fields, isWithin) && !slices.ContainsFunc(s.fields, isAlwaysWritten) {
 			pointers = append(pointers, f.Index)
 		}

@@ -23,6 +23,12 @@ func (f *Form) FieldsIn(t reflect.Type, inCBOR bool) []structfield.Field {
 		return fields
 	}
 	fields = slices.Clone(fields)
+	for i := range fields {
+		// Encoders ignore the option "string" for a type with a marshal method, so decoders must not remove its own quotes.
+		if t := indirect(fields[i].Type); fields[i].Quoted && (f.Exact || f.Sends(t, "")) {
+			fields[i].Quoted = marshaler.Of(t).Encode == marshaler.None
+		}
+	}
 	if f.Exact {
 		fields = slices.DeleteFunc(fields, func(field structfield.Field) bool { return f.leavesBehind(t, field.Index) })
 		for i := range fields {
