@@ -72,7 +72,9 @@ func (s *splicer) promote(v codec.Value, bindings []Binding, parts []Part, overr
 }
 
 // demotes reports whether a part must stay in JSON, although its container has the codec c.
-func (p Part) demotes(c codec.Codec) bool { return p.OK && wire.IsCBORBased(c) && wire.HasMarks(p.Value) }
+func (p Part) demotes(c codec.Codec) bool {
+	return p.OK && wire.IsCBORBased(c) && wire.HasMarks(p.Value)
+}
 
 // substituteInJSON is like substitute for an argument that its parts demote. A conversion moves all spans, so unguessable
 // strings keep the places of those parts.

@@ -35,11 +35,7 @@ func appendJSON(dst []byte, v codec.Value, limit int) ([]byte, error) {
 // CBOR to JSON, which can make a value twenty times as large, stops with [ErrTooLarge] once it exceeds limit bytes.
 func Convert(v codec.Value, to codec.Codec, limit int) (codec.Value, error) {
 	if _, fromJSON := v.Codec().(codec.JSON); fromJSON && IsCBORBased(to) {
-		converted, err := Verbatim(to, v)
-		if err == nil && HasMarks(v) {
-			err = checkUnmarked(v, converted)
-		}
-		return converted, err
+		return Verbatim(to, v)
 	}
 	if _, toJSON := to.(codec.JSON); !toJSON || !IsCBORBased(v.Codec()) {
 		return v.In(to)

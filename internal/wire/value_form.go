@@ -1,9 +1,6 @@
 package wire
 
 import (
-	"bytes"
-	"errors"
-
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/jsontext"
@@ -31,16 +28,6 @@ func WithoutForm(v codec.Value) codec.Value { return codec.Raw(v.Codec(), v.Byte
 func HasMarks(v codec.Value) bool {
 	_, isJSON := v.Codec().(codec.JSON)
 	return isJSON && jsontext.HasMarks(v.Bytes())
-}
-
-// checkUnmarked returns an error if converted, the CBOR form of v, lacks something that the marks of v stand for.
-func checkUnmarked(v, converted codec.Value) error {
-	back, err := converted.In(codec.JSON{})
-	unmarked := bytes.ReplaceAll(v.Bytes(), []byte(jsontext.Mark), nil)
-	if err == nil && bytes.Equal(back.Bytes(), unmarked) && !bytes.Contains(v.Bytes(), []byte(jsontext.Mark+"null")) {
-		return nil
-	}
-	return errors.New("it would lose the spelling of a json.RawMessage, or a pointer to nil; use the codec JSON for this request")
 }
 
 // isCustom reports whether the application has supplied c.
