@@ -131,6 +131,7 @@ var fixedServices = []string{
 	"map[string][2]int, map[int][2]any, map[string]any",
 	"[]Token, map[Token]int, *Token",
 	"[]Model, Model, map[Status]*Model",
+	"Quoted, Quoted, []Nested",
 	"[]RawMessage, RawMessage, map[string]**RawMessage",
 }
 
@@ -264,7 +265,11 @@ func (g *typeGenerator) declareStruct(name string, depth int) randomType {
 		case choice == 2 && i > 0 && g.rand.IntN(2) == 0: // a parameter with a mutex is read-only, which tests less
 			f.text = fmt.Sprintf("lock%d Mutex", i)
 		case choice < 5 && depth > 0:
-			f = g.declareStruct(g.newName(g.oneOf("Embedded", "embedded")), depth-1)
+			prefix := g.oneOf("Embedded", "embedded")
+			if i == 0 { // registration refuses a struct whose only field is unexported and has a key
+				prefix = "Embedded"
+			}
+			f = g.declareStruct(g.newName(prefix), depth-1)
 		case choice < 7 && depth > 0:
 			f = g.newStruct(depth - 1)
 			f.text = "*" + f.text

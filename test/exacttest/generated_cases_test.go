@@ -36,6 +36,7 @@ var cases = []testCase{
 	newCase("Service4", RegisterService4, Service4(Service4Client{}), readOnly{false, false}),
 	newCase("Service40", RegisterService40, Service40(Service40Client{}), readOnly{false, false}),
 	newCase("Service41", RegisterService41, Service41(Service41Client{}), readOnly{false, false}),
+	newCase("Service42", RegisterService42, Service42(Service42Client{}), readOnly{false, false}),
 	newCase("Service6", RegisterService6, Service6(Service6Client{}), readOnly{false, false}),
 	newCase("Service7", RegisterService7, Service7(Service7Client{}), readOnly{false, false}),
 	newCase("Service9", RegisterService9, Service9(Service9Client{}), readOnly{false, false}),

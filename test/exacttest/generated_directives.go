@@ -80,6 +80,7 @@ package exacttest
 //mpreggen:changes Service40.Do.b
 //mpreggen:changes Service40.Do.c
 //mpreggen:changes Service41.Do.c
+//mpreggen:changes Service42.Do.c
 //mpreggen:changes Service6.Do.b
 //mpreggen:changes Service6.Do.c
 //mpreggen:changes Service7.Do.a

@@ -9,11 +9,11 @@ type Struct3 struct {
 type Struct1 struct {
 	F2 *Struct3 `json:"kF2,omitempty"`
 }
-type embedded10 struct {
+type Embedded10 struct {
 	F11 ID ``
 }
 type Struct8 struct {
-	embedded10 `json:",omitzero"`
+	Embedded10 `json:",omitzero"`
 }
 type Named13 map[ID][]float64
 type Struct6 struct {
@@ -54,12 +54,12 @@ type Struct25 struct {
 	F30 map[Status]map[string]any `cbor:"-"`
 	F31 Struct32                  `json:",omitzero"`
 }
-type embedded39 struct {
+type Embedded39 struct {
 	F40 Tree             `json:",omitempty"`
 	F41 []map[string]any `json:",omitzero"`
 }
 type Struct37 struct {
-	embedded39 `json:",string"`
+	Embedded39 `json:",string"`
 	lock1      Mutex ``
 }
 type Struct46 struct {

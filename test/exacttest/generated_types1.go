@@ -76,19 +76,19 @@ type Struct202 struct {
 	*Struct203 `json:"kF3,omitempty"`
 }
 type Named204 *Struct202
-type embedded207 struct {
-	F208 *embedded207                  `cbor:"-"`
-	F209 *embedded207                  `json:"kF209,omitempty"`
+type Embedded207 struct {
+	F208 *Embedded207                  `cbor:"-"`
+	F209 *Embedded207                  `json:"kF209,omitempty"`
 	F210 map[string]map[Color]Duration `json:",string"`
 }
-type embedded214 struct {
-	F215 *embedded214     ``
+type Embedded214 struct {
+	F215 *Embedded214     ``
 	F216 map[int]NullTime ``
 	F217 bool             `json:",omitempty"`
 }
 type Named221 map[Addr][]int
 type Struct212 struct {
-	embedded214 `json:",string"`
+	Embedded214 `json:",string"`
 	F218        Color    `json:",omitempty"`
 	F219        Color    ``
 	F220        Named221 `cbor:"-"`
@@ -97,7 +97,7 @@ type embedded223 struct {
 	F224 []byte `json:",omitempty"`
 }
 type Struct205 struct {
-	embedded207 `json:",omitzero"`
+	Embedded207 `json:",omitzero"`
 	F211        Struct212 `json:",omitempty"`
 	embedded223 `json:",omitempty"`
 }
@@ -153,11 +153,11 @@ type Named243 map[Secret]Struct242
 type Struct246 struct {
 	F247 *Struct246 `json:",string"`
 }
-type embedded251 struct {
+type Embedded251 struct {
 	F252 *Addr ``
 }
 type Struct249 struct {
-	embedded251 `json:",omitempty"`
+	Embedded251 `json:",omitempty"`
 	F253        BigInt `json:"kF253,omitempty"`
 	F254        int8   `json:"kF254,omitempty"`
 }
@@ -274,7 +274,7 @@ type Embedded306 struct {
 func (*Embedded306) MarshalJSON() ([]byte, error) { return mask, nil }
 
 type Named307 map[Color]Shadowing
-type embedded305 struct {
+type Embedded305 struct {
 	Embedded306 ``
 	F1          Named307 `json:",omitzero"`
 }
@@ -282,7 +282,7 @@ type Struct308 struct {
 	F0 map[Level]int `json:",omitzero"`
 }
 type Struct304 struct {
-	embedded305 `json:"kF0,omitempty"`
+	Embedded305 `json:"kF0,omitempty"`
 	F1          Struct308 `json:"f1"`
 }
 type Named310 []Status

@@ -96,10 +96,11 @@ func newGraphCase[T any](
 		last := b.command(3)
 		if seed%8 == 7 && generated.Lookup(name+".Make", nil).Hidden { // a plain function would lose the hidden fields
 			plain.Add(b.request, last.arg)
-			if _, err := client.Do(ctx, b.request); reasonIn(fmt.Sprint(err), hiddenToPlain) == "" {
-				return "", fmt.Sprintf("a plain function takes hidden fields, with the error %v", err)
+			_, err := client.Do(ctx, b.request)
+			if reason := reasonIn(fmt.Sprint(err), hiddenToPlain, nilEmbedded); reason != "" {
+				return reason, ""
 			}
-			return hiddenToPlain, ""
+			return "", fmt.Sprintf("a plain function takes hidden fields, with the error %v", err)
 		}
 		var got []T
 		response, err := client.Do(ctx, b.request)

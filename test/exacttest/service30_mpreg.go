@@ -18,7 +18,7 @@ const Service30Do mpreg.Def[func(ctx context.Context, seed uint64, a Named302, b
 }, error)] = "Service30.Do"
 
 var (
-	_Service30_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Secret", "exacttest.Shadowing.Record.ID", "exacttest.Struct303", "exacttest.Struct311.F2", "exacttest.embedded305"}, nil)
+	_Service30_form = exact.NewForm([]string{"exacttest.Box.Content", "exacttest.Embedded305", "exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Secret", "exacttest.Shadowing.Record.ID", "exacttest.Struct303", "exacttest.Struct311.F2"}, nil)
 
 	_Service30Do = exact.NewMethod(Service30Do, Service30.Do, _Service30_form, "seed,a+,b*,c*;result,result2")
 )

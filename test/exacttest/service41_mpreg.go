@@ -12,13 +12,13 @@ import (
 )
 
 // Service41Do defines [Service41.Do] for call graphs and checks.
-const Service41Do mpreg.Def[func(ctx context.Context, seed uint64, a []RawMessage, b *RawMessage, c any) (struct {
-	Result  map[string]**RawMessage "json:\"result\""
-	Result2 [][]RawMessage          "json:\"result2\""
+const Service41Do mpreg.Def[func(ctx context.Context, seed uint64, a Quoted, b *Quoted, c any) (struct {
+	Result  []Nested "json:\"result\""
+	Result2 []Quoted "json:\"result2\""
 }, error)] = "Service41.Do"
 
 var (
-	_Service41_form = exact.NewForm(nil, nil)
+	_Service41_form = exact.NewForm([]string{"exacttest.Secret"}, nil)
 
 	_Service41Do = exact.NewMethod(Service41Do, Service41.Do, _Service41_form, "seed,a+,b+,c*;result,result2")
 )
@@ -54,7 +54,7 @@ type Service41Client []mpreg.CallOption
 var _ Service41 = Service41Client{}
 
 // Do calls [Service41Do].
-func (c_ Service41Client) Do(ctx context.Context, seed uint64, a []RawMessage, b *RawMessage, c any) (result map[string]**RawMessage, result2 [][]RawMessage, err error) {
+func (c_ Service41Client) Do(ctx context.Context, seed uint64, a Quoted, b *Quoted, c any) (result []Nested, result2 []Quoted, err error) {
 	err = _Service41Do.Call(ctx, c_, []any{&seed, &a, &b, &c}, &result, &result2)
 	return result, result2, err
 }

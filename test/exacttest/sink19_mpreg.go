@@ -28,7 +28,7 @@ const Sink19Pack mpreg.Def[func(ctx context.Context, first Struct303, rest ...St
 const Sink19Unpack mpreg.Def[func(ctx context.Context, pack Pack[Struct303]) (Struct303, error)] = "Sink19.Unpack"
 
 var (
-	_Sink19_form = exact.NewForm([]string{"exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Shadowing.Record.ID", "exacttest.Struct303", "exacttest.embedded305"}, nil)
+	_Sink19_form = exact.NewForm([]string{"exacttest.Embedded305", "exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Shadowing.Record.ID", "exacttest.Struct303"}, nil)
 
 	_Sink19Drain  = exact.NewMethod(Sink19Drain, Sink19.Drain, _Sink19_form, "values-;result")
 	_Sink19Edit   = exact.NewMethod(Sink19Edit, Sink19.Edit, _Sink19_form, "seed,value*;result")

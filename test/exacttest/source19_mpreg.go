@@ -22,7 +22,7 @@ const Source19Make mpreg.Def[func(ctx context.Context, seed uint64) (Struct303, 
 const Source19Watch mpreg.Def[func(ctx context.Context, seed uint64) iter.Seq2[Struct303, error]] = "Source19.Watch"
 
 var (
-	_Source19_form = exact.NewForm([]string{"exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Shadowing.Record.ID", "exacttest.Struct303", "exacttest.embedded305"}, nil)
+	_Source19_form = exact.NewForm([]string{"exacttest.Embedded305", "exacttest.Embedded306.F0", "exacttest.Embedded306.F1", "exacttest.Level", "exacttest.Shadowing.Record.ID", "exacttest.Struct303"}, nil)
 
 	_Source19List  = exact.NewMethod(Source19List, Source19.List, _Source19_form, "seed;result")
 	_Source19Make  = exact.NewMethod(Source19Make, Source19.Make, _Source19_form, "seed;result")

@@ -153,6 +153,19 @@ type Shadowing struct {
 	ID string `json:"id"`
 }
 
+// Quoted has the option "string", which applies only to a type without a marshal method.
+type Quoted struct {
+	Plain  string  `json:",string"`
+	Secret Secret  `json:",string"`
+	Status *Status `json:",string"`
+}
+
+// Nested has no key if its outer pointer leads to nil, so its calls must then fail.
+type (
+	Nested struct{ *Outer }
+	Outer  struct{ *Record } //nolint:revive // see Nested
+)
+
 // A Model has what the rows of a database usually do, and hides nothing from JSON.
 type Model struct {
 	*Record
