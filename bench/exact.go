@@ -54,7 +54,7 @@ func shopTask(operation string, callers int) func(settings) task {
 
 func exactTables(_ settings, finished []match) []table {
 	t := table{
-		title: fmt.Sprintf("A client from `mpreggen -exact` beside grpc-go, with %d callers unless the row says otherwise. "+
+		title: fmt.Sprintf("A generated client beside grpc-go, with %d callers unless the row says otherwise. "+
 			"CPU time is per call or stream item, summed over the client and the server. Above 1, mpreg is ahead:", manyCallers),
 		columns: []string{"exact", "mpreg CPU, µs", "grpc-go CPU, µs", "CPU, grpc-go ÷ mpreg", "throughput, mpreg ÷ grpc-go"},
 	}

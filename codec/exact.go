@@ -133,7 +133,7 @@ func checkUntyped(x any) error {
 	if generated.IsOfMpreg(t) { // such as a reference in a graph
 		return nil
 	}
-	return fmt.Errorf("an any holds a %T, which would not arrive as such; use only bool, string, int64, float64, and a []any or "+
+	return fmt.Errorf("an any holds the type %T, which would not arrive as such; use only bool, string, int64, float64, and a []any or "+
 		"map[string]any that is not nil, or allow generic types with the line //mpreggen:accept any", x)
 }
 

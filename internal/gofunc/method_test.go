@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/generated"
+	"github.com/mpreg/mpreg/internal/gofunc"
 )
 
 // A memory limit must see a large result before it is encoded, although its own JSON would hide it.

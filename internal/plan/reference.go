@@ -25,8 +25,6 @@ type collector struct {
 	inputs   []int
 	bindings []Binding
 	count    int // checked against maxReferences
-
-	hasOutput map[*wire.Optional]bool // of losesFallback, which must search each fallback only once
 }
 
 // collect collects the references of command i.

@@ -54,7 +54,7 @@ var (
 // mixBuilds runs the builds as replicas under one prefix, and has each call each through a node of either version.
 //
 // Regenerated code and the release may refuse each other, but nobody may get a wrong value. The only exceptions are what the
-// released code without -exact loses when it calls itself.
+// released code without -exact loses when it calls itself. As a provider it is a plain function, with those losses for any caller.
 func mixBuilds(t *testing.T, old, today *version, builds map[string]string, isExact bool) {
 	t.Helper()
 	names := slices.Sorted(maps.Keys(builds))
@@ -94,7 +94,7 @@ func mixBuilds(t *testing.T, old, today *version, builds map[string]string, isEx
 					for _, name := range slices.Sorted(maps.Keys(outcomes)) {
 						got := outcomes[name]
 						mustWork := areAllNew || areCompatible && before[name] == "right" || !isNew && !isExact && simpleCase.MatchString(name)
-						isRefused, isOldLoss := strings.HasPrefix(got, "error"), !isNew && got == before[name]
+						isRefused, isOldLoss := strings.HasPrefix(got, "error"), (!isNew || !isExact) && got == before[name]
 						if got != "right" && (mustWork || !isRefused && !isOldLoss) {
 							t.Errorf("%s: %s", name, got)
 						}
