@@ -73,7 +73,7 @@ var valueCases = []valueCase{
 	{"Card", "Card", `Card{"1"}`, `Card{"***"}`},
 	{"Account", "Account", `Account{"a", "t"}`, `Account{"a", ""}`},
 	{"Job", "accept:Job", `Job{"a", func() {}}`, `Job{Name: "a"}`},
-	{"Defaulted", "", "Defaulted{1}", ""},
+	{"Defaulted", "Defaulted", "Defaulted{1}", "Defaulted{99}"},
 	{"Appended", "User.Hash", `Appended{{"a", "h"}}`, `Appended{{"a", ""}}`},
 	{"Set", "Set", `Set{"a": true}`, "Set{}"},
 

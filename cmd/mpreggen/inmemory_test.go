@@ -29,7 +29,7 @@ var outlines = map[string]string{
 	"time": `package time; type Time struct{ n *int }; type Month int; const (April Month = iota; May);` + methodPair("Text", "Time"),
 
 	"github.com/mpreg/mpreg": `package mpreg
-		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string)
+		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string; Kwargs map[string]any)
 		var (Isolated func() FuncOption; Params, Doc func(...string) FuncOption)`,
 	"github.com/mpreg/mpreg/exact": `package exact; import "github.com/mpreg/mpreg"
 		type (Form struct{}; Method struct{})
@@ -43,13 +43,14 @@ var outlines = map[string]string{
 
 	"example.com/other/time": `package time; type Zone int`,
 
-	"example.com/lib": `package lib
+	"example.com/lib": `package lib; import "github.com/mpreg/mpreg"
 		type (
 			User struct{ N int; Hash string 'json:"-"' }
 			Open struct{ N int; cache int }
 			Loose struct{ ID string; Key any }
 			Option[T any] struct{ ok bool; value T }
 			Color int
+			Keywords = mpreg.Kwargs
 			sealer interface{ seal(interface{ Err() error }) error }
 			Service interface{ sealer }
 		)

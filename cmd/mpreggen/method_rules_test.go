@@ -24,6 +24,7 @@ func TestInterfacesThatAreRefused(t *testing.T) {
 			{having("Do(C) Seq[error]"), "is an error"},
 			{having("Do(C, Seq[int], io.Reader) error"), "only one input stream"},
 			{having("Do(C) (Seq[int], int, error)"), "a stream must be the only result"},
+			{having("Do(C, ...lib.Keywords) error"), "use map[string]any"},
 			{having("Do(C) (io.Writer, error)"), "to stream bytes"},
 			{having("Do(C) (io.Reader, error)"), "to stream bytes"},
 			{having("Do(C) (chan int, error)"), "result: the channel"},
