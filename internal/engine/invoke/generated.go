@@ -27,8 +27,8 @@ func (c *Call) checkGenerated() *rpcerr.Error {
 	}
 	if m.Hidden && !c.job.Trusts(c.cmd) && !c.grantsHiddenFields() {
 		return rpcerr.New(rpcerr.PermissionDenied, rpcerr.ExecutedNo,
-			"the function carries fields that JSON hides, so it serves only nodes that have its generated code; for other callers, "+
-				"list %q without a wildcard in the access file, or register it with mpreg.GrantHiddenFields", m.Name)
+			"the function carries fields that JSON hides, so it serves only nodes that have its generated code; "+
+				"give other callers a method without those fields, or, to let them read and overwrite the fields, list %q without a wildcard in the access file, or register it with mpreg.GrantHiddenFields", m.Name)
 	}
 	if conflict := m.ConflictWith(description); conflict != "" {
 		return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "the provider has another version of the method: %s", conflict)
