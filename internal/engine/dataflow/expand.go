@@ -72,9 +72,6 @@ func reserveElements(total *atomic.Int64, n int) bool {
 // leased elements, the data is not at hand, and only the number is returned. A missing list is an error, except in a
 // fallback, which need not have the fields of a real result.
 func (r reference) items() (items []codec.Value, count int, _ *rpcerr.Error) {
-	if err := r.table.fallbacks.inputError(r.From); err != nil {
-		return nil, 0, err
-	}
 	if source := r.table.records[r.From].list; source != nil && source.leased {
 		return nil, source.count, nil
 	}

@@ -9,7 +9,6 @@ import (
 // An Outcome is the result or the error of a command or an element.
 type Outcome struct {
 	Record     *Record // nil if the request is a single command, which has no Table
-	Label      string  // the shard or index of the element that caused Err, if any
 	Value      codec.Value
 	Err        *rpcerr.Error
 	Node       string // the ID of the node that ran the command
@@ -26,11 +25,8 @@ type Record struct {
 	// These fields describe how a command's result is used. They are immutable, and false for an element.
 	requested   bool // the caller asked for the result
 	pinned      bool // the result must be sent to the coordinator, however large it is
-	readLocally bool // the coordinator reads the result, for a routing key, a list to map over or parts of its items
+	readLocally bool // the coordinator reads the result, for routing, a list to map over or parts of its items
 	gathered    bool // the coordinator needs the result as one value, so a fan-out may not lease its elements
-
-	// omitted reports that [List.Omit] has left this element out. The scheduler sets it before the fan-out ends.
-	omitted bool
 
 	// The retention maintains these fields, for commands only.
 	consumers int      // the number of unfinished commands that use the result
@@ -55,8 +51,8 @@ type stored struct {
 // lease returns the result's lease, or nil.
 func (s *stored) lease() *wire.Lease { return wire.LeaseOf(s.result) }
 
-// Label returns the shard or index of an element, and "" for a command.
-func (r *Record) Label() string {
+// label returns the shard or index of an element, and "" for a command.
+func (r *Record) label() string {
 	if r.parent == nil {
 		return ""
 	}

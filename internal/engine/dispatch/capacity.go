@@ -21,7 +21,7 @@ func (t *Task) usesQueue() bool {
 	case t.spec.Element:
 		// An element of a list waits even if it is optional. A shard waits only if the request cannot do without it.
 		overList := j.Plan.Steps[t.spec.Index].List != nil
-		return overList || !t.spec.Optional
+		return overList || t.spec.Command.Optional() == nil
 	}
 	return j.IsWide(t.spec.Command.Function) // many commands of one function amount to a fan-out
 }

@@ -62,7 +62,7 @@ func (t *Task) outOfTargets(err error, mayRetry bool) step {
 		Requested: t.request.job.Request.WaitForRoute && mayWait && unserved(),
 		Owner:     q.Owned() && (t.history.targetGone() || unserved()),
 	}
-	if mayRetry && rpcerr.IsRestarting(err) && !t.spec.Optional {
+	if mayRetry && rpcerr.IsRestarting(err) && t.spec.Command.Optional() == nil {
 		outlook.Exited = picker.RestartingSince(q)
 		if outlook.Exited.IsZero() && t.history.wantsAttempt() {
 			// A response has reported the restart before the node's catalog did, so the exit must be recent.

@@ -17,15 +17,12 @@ type Expansion struct {
 
 	// Partial reports whether the request continues despite Err.
 	Partial bool
-	// MissingInput reports whether Err is only the consequence of another failure.
-	MissingInput bool
 }
 
 // Expanded records the shards that a fan-out cannot call, or why it could not be expanded.
 func (c *Command) Expanded(ctx context.Context, x Expansion) {
 	switch {
-	case x.MissingInput || c.request.job.Canceled(ctx):
-		// Neither the consequence of another failure nor a cancellation counts as an error.
+	case c.request.job.Canceled(ctx): // which does not count as an error
 	case x.Err == nil:
 		for _, missing := range x.Missing {
 			c.shardMissing(ctx, missing.Error, missing.Loc, true)
