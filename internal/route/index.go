@@ -3,6 +3,7 @@ package route
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"math"
 	"math/bits"
 	"slices"
@@ -23,6 +24,7 @@ const maxUnindexed = 8
 type Index[V any] struct {
 	sizes []sizeClass[V]     // the nonempty size classes, smallest first
 	byLoc map[string]*bitmap // the entries with each loc; nil until there are more than maxUnindexed entries
+	keys  map[string]int     // the number of locs with each key
 	count int
 	next  Slot // the slot of the next entry; slots are never reused
 }
@@ -56,6 +58,7 @@ func (ix *Index[V]) Add(locs []string, value V) Slot {
 	slot := ix.next
 	ix.next++
 	ix.count++
+	ix.countKeys(locs, 1)
 	i, ok := ix.findSize(len(locs))
 	if !ok {
 		ix.sizes = slices.Insert(ix.sizes, i, sizeClass[V]{size: len(locs)})
@@ -73,6 +76,31 @@ func (ix *Index[V]) Add(locs []string, value V) Slot {
 	return slot
 }
 
+func (ix *Index[V]) countKeys(locs []string, change int) {
+	for _, loc := range locs {
+		key := KeyOf(loc)
+		if key == "" {
+			continue
+		}
+		if ix.keys == nil {
+			ix.keys = make(map[string]int)
+		}
+		if ix.keys[key] += change; ix.keys[key] == 0 {
+			delete(ix.keys, key)
+		}
+	}
+}
+
+// HasKeyBeyond reports whether some entry has a loc with a key that none of locs has.
+func (ix *Index[V]) HasKeyBeyond(locs []string) bool {
+	for key := range ix.keys {
+		if !NamesKey(locs, key) {
+			return true
+		}
+	}
+	return false
+}
+
 // post adds slot to the bitmap of each of locs.
 func (ix *Index[V]) post(locs []string, slot Slot) {
 	for _, loc := range locs {
@@ -88,6 +116,7 @@ func (ix *Index[V]) post(locs []string, slot Slot) {
 // Remove removes the entry that was added with locs and got slot.
 func (ix *Index[V]) Remove(locs []string, slot Slot) {
 	ix.count--
+	ix.countKeys(locs, -1)
 	i, _ := ix.findSize(len(locs))
 	class := &ix.sizes[i]
 	w := searchWords(class.slots.words, slot.page())
@@ -118,7 +147,7 @@ func (ix *Index[V]) findSize(size int) (int, bool) {
 
 // Clone returns a copy that later changes to ix do not affect.
 func (ix *Index[V]) Clone() *Index[V] {
-	clone := &Index[V]{count: ix.count, next: ix.next}
+	clone := &Index[V]{keys: maps.Clone(ix.keys), count: ix.count, next: ix.next}
 	for _, class := range ix.sizes {
 		entries := make([][]entry[V], len(class.entries))
 		for i := range entries {

@@ -104,6 +104,9 @@ func (p *Pool) checkOffers(tx *registry.Tx, w *Worker, offers []workerOffer) *rp
 	size := p.offerBytes
 	var newOffers, newLocs int
 	for _, o := range offers {
+		if err := tx.CheckLocs(o.Locs); err != nil {
+			return rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo, "function %q: %w", o.Function, err)
+		}
 		if tx.Get(o.Function, o.Locs) == nil {
 			newOffers++
 			newLocs += len(o.Locs)

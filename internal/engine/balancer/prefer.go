@@ -82,9 +82,5 @@ func (p *Picker) compareWithOthers(choice cluster.Choice, q *Query, preferred []
 // version, and not just to its node, such as a zone. A caller that merely prefers a registration has accepted other
 // registrations, so errors of the function are enough to send the call to a standby.
 func (p *Picker) prefersRegistration(choice cluster.Choice, q *Query, preferred []string) bool {
-	locs, _ := p.cluster.Routes.OfferOf(choice.Target.Node, q.Function, preferred)
-	if choice.Target.Local != nil {
-		locs = registry.OfferOf(choice.Target).Locs
-	}
-	return registry.ContainsAll(locs, q.prefer)
+	return registry.ContainsAll(p.locsOf(choice.Target, q.Function, preferred), q.prefer)
 }

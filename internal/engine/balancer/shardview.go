@@ -25,13 +25,13 @@ type shardView struct {
 // otherwise a catalog that arrives after the offers were read would make an incomplete view look complete. Departures
 // are read last, so that a shard that goes meanwhile appears as provided or lost, and never as neither.
 func (p *Picker) viewShards(node string, cmd *wire.Command, hasPattern bool) (view shardView) {
-	scope := p.newShardScope(node, cmd)
+	scope := p.newShardScope(node, cmd.Function)
 	view.unsynced = scope.node != p.node.ID && !p.cluster.Readiness.HasAllCatalogs()
 	view.isolated = scope.node == "" && p.cluster.Condition().Isolated
 	if hasPattern {
-		view.provided = scope.withPrefix(commonPrefix(cmd.Options.FanOut))
+		view.provided = scope.withPrefix(cmd.Locs, commonPrefix(cmd.Options.FanOut))
 	} else {
-		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), scope.lacks)
+		view.provided = slices.DeleteFunc(slices.Clone(cmd.Options.FanOut), func(shard string) bool { return scope.lacks(cmd.Locs, shard) })
 	}
 	mayLackShards := hasPattern || len(view.provided) < len(cmd.Options.FanOut)
 	if mayLackShards {
@@ -55,54 +55,53 @@ func commonPrefix(shards []string) string {
 	return prefix
 }
 
-// A shardScope selects the offers that can run the calls of a fan-out: the offers of its function that have the
-// command's own locs.
+// A shardScope selects the offers of one function that a request may use.
 type shardScope struct {
-	picker  *Picker
-	command *wire.Command
-	node    string // ID of the only node that counts, if the request names one
+	picker   *Picker
+	function string
+	node     string // ID of the only node that counts, if the request names one
 }
 
-// newShardScope returns the scope of cmd. node is an ID, a name, which is resolved to an ID, or empty.
-func (p *Picker) newShardScope(node string, cmd *wire.Command) shardScope {
+// newShardScope returns the scope of a function. node is an ID, a name, which is resolved to an ID, or empty.
+func (p *Picker) newShardScope(node, function string) shardScope {
 	if m := p.cluster.Find(node); node != "" && m != nil {
 		node = m.ID
 	}
 	if node == p.node.Name() {
 		node = p.node.ID
 	}
-	return shardScope{p, cmd, node}
+	return shardScope{p, function, node}
 }
 
 // eachMatch calls visit with the locs and the node's resources of each offer that has all of locs. It makes one pass
 // over local offers and one over remote offers. If visit returns false, only the current pass ends.
 func (s shardScope) eachMatch(locs []string, visit func(offered, resources []string) bool) {
 	if s.node == "" || s.node == s.picker.node.ID {
-		s.picker.offers.EachMatch(s.command.Function, locs, visit)
+		s.picker.offers.EachMatch(s.function, locs, visit)
 	}
-	s.picker.cluster.Routes.EachMatch(s.command.Function, locs, s.node, visit)
+	s.picker.cluster.Routes.EachMatch(s.function, locs, s.node, visit)
 }
 
-// lacks reports whether no offer in the scope provides shard.
-func (s shardScope) lacks(shard string) bool {
+// lacks reports whether no offer in the scope has shard and all of locs.
+func (s shardScope) lacks(locs []string, shard string) bool {
 	found := false
-	s.eachMatch(append(slices.Clip(s.command.Locs), shard), func(_, _ []string) bool {
+	s.eachMatch(append(slices.Clip(locs), shard), func(_, _ []string) bool {
 		found = true
 		return false
 	})
 	return !found
 }
 
-// withPrefix returns the provided locs that have a prefix, possibly more than once.
-func (s shardScope) withPrefix(prefix string) (found []string) {
-	add := func(locs []string) {
-		for _, loc := range locs {
+// withPrefix returns the locs with a prefix, possibly more than once, of the offers that have all of locs.
+func (s shardScope) withPrefix(locs []string, prefix string) (found []string) {
+	add := func(provided []string) {
+		for _, loc := range provided {
 			if strings.HasPrefix(loc, prefix) {
 				found = append(found, loc)
 			}
 		}
 	}
-	s.eachMatch(s.command.Locs, func(offered, resources []string) bool {
+	s.eachMatch(locs, func(offered, resources []string) bool {
 		add(offered)
 		add(resources)
 		return true
