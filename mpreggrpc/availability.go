@@ -85,8 +85,10 @@ func (e endpoint) explain(ctx context.Context, err error) error {
 	failure, ok := err.(*mpreg.Error) //nolint:errorlint // one that wraps it has been converted
 	switch {
 	case !ok || failure.Executed != mpreg.ExecutedNo:
-	case failure.Code == mpreg.NotFound && failure.Details["lost"] != nil && e.isLacking(ctx):
-		return e.errLacking()
+	case lacksProvider(failure):
+		if failure.Details["lost"] != nil && e.isLacking(ctx) {
+			return e.errLacking()
+		}
 	case failure.Code == mpreg.Unavailable && e.wasServed():
 		e.slot().Store(nil)
 	}

@@ -43,10 +43,11 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 	if f.wrongSeparator(e) {
 		return "separate multiple URLs in --url or MPREG_URL with commas"
 	}
+	if lacksProvider(e) {
+		return f.notFoundHint()
+	}
 	_, isReference := e.Details["reference"] // to a result that does not fit
 	switch e.Code {
-	case mpreg.NotFound:
-		return f.notFoundHint()
 	case mpreg.InvalidArgument:
 		if e.Node == "" && strings.HasPrefix(e.Message, invalidURL) {
 			return "check the URL in --url or MPREG_URL"

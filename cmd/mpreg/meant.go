@@ -14,10 +14,15 @@ import (
 // askTime bounds the time in which a node says which functions there are.
 const askTime = time.Second
 
+// lacksProvider reports whether no node offers the function of a call, or of a lookup.
+func lacksProvider(e *mpreg.Error) bool {
+	return e.Executed == mpreg.ExecutedNo && (e.Code == mpreg.NotFound || e.Details["no_provider"] == true)
+}
+
 // lookAround asks the cluster which function a name that no node offers may mean.
 func (f *callFailure) lookAround(ctx context.Context) {
 	e, ok := errors.AsType[*mpreg.Error](f.err)
-	if !ok || e.Code != mpreg.NotFound || e.Executed != mpreg.ExecutedNo || e.Function == "" {
+	if !ok || !lacksProvider(e) || e.Function == "" {
 		return
 	}
 	client, err := f.target.client()

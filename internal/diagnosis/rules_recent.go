@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/health"
 	"github.com/mpreg/mpreg/internal/observe"
 )
@@ -75,7 +74,7 @@ func unknownProblems(s *Sample, functions []*function) []*Problem {
 		if len(f.errors) == 0 {
 			continue
 		}
-		if e := f.errors[0]; e.Code != mpreg.NotFound && !e.isRejection() {
+		if e := f.errors[0]; !e.isUnroutable() && !e.isRejection() {
 			problems = append(problems, f.earlierErrors(s))
 		} else if latest == nil || e.Time.After(latest.Time) {
 			latest = e

@@ -145,7 +145,7 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 			continue
 		}
 		offers, e := c.callDescribe(ctx, want.node, l.name)
-		if e != nil && e.Code != rpcerr.NotFound && e.Code != rpcerr.PermissionDenied {
+		if e != nil && e.Code != rpcerr.NotFound && !e.LacksProvider() && e.Code != rpcerr.PermissionDenied {
 			return e
 		}
 		asked[want.node] = true

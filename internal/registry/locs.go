@@ -61,11 +61,11 @@ func quoteLocs(locs []string) string {
 	return fmt.Sprintf("%q", locs)
 }
 
-// NotFoundError returns the error for a call that matches no offer. offers lists the locs of the
+// NoProviderError returns the error for a call that matches no offer. offers lists the locs of the
 // function's closest offers; the error names the locs that the closest of them lacks.
-func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error {
+func NoProviderError(name string, locs []string, offers [][]string) *rpcerr.Error {
 	if len(offers) == 0 || len(locs) == 0 { // any offer would match, so those are newer than the call
-		return rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo, "no node provides function %q", name)
+		return rpcerr.NoProvider("no node provides function %q", name)
 	}
 	closest := slices.MinFunc(offers, func(a, b []string) int {
 		return cmp.Compare(len(missingLocs(locs, a)), len(missingLocs(locs, b)))
@@ -75,10 +75,10 @@ func NotFoundError(name string, locs []string, offers [][]string) *rpcerr.Error 
 	if slices.ContainsFunc(missing, func(loc string) bool { return strings.HasSuffix(loc, "*") }) {
 		hint = "; * is a wildcard only in a fan-out: use AtEach (at_each, --each or ?each=)"
 	}
-	e := rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+	e := rpcerr.NoProvider(
 		"no node provides function %q %s; the closest match, registered %s, lacks %s%s",
 		name, DescribeLocs(locs), DescribeLocs(closest), quoteLocs(missing), hint)
-	e.Details = map[string]any{"missing_locs": missing, "closest_offer": closest}
+	e.Details["missing_locs"], e.Details["closest_offer"] = missing, closest
 	return e
 }
 

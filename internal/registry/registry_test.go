@@ -142,6 +142,6 @@ func TestLocalAddsResourcesAndBuiltins(t *testing.T) {
 }
 
 func TestNotFoundErrorNamesClosestOffer(t *testing.T) {
-	err := NotFoundError("f", []string{"a", "b"}, [][]string{{"x"}, {"a", "y"}})
+	err := NoProviderError("f", []string{"a", "b"}, [][]string{{"x"}, {"a", "y"}})
 	equal(t, "details", err.Details, map[string]any{"missing_locs": []string{"b"}, "closest_offer": []string{"a", "y"}})
 }

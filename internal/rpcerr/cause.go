@@ -130,8 +130,8 @@ func (e *Error) flaggedAtSource(key string) bool {
 	return e.Details[key] == true
 }
 
-// ProviderIsDown reports whether e is a NotFound error that stands for an outage: the function has lost its
-// last provider, or the node is not connected to its cluster. The error may have arisen in a nested call.
+// ProviderIsDown reports whether e is a NotFound error that stands for an outage, as nodes of the previous release report one.
+// The error may have arisen in a nested call.
 func (e *Error) ProviderIsDown() bool {
 	return e.Code == NotFound && (e.flaggedAtSource(DetailLost) || e.flaggedAtSource(DetailJoining))
 }

@@ -69,6 +69,19 @@ func (e *Error) ExceedsFixedLimit() bool {
 		slices.Contains([]string{"depth", "elements", "references", LimitCallDepth, LimitNestedCalls}, limit)
 }
 
+// NoProvider returns the error of a call for which there is no provider. Its code is not NotFound, which callers would take for
+// the function's own answer.
+func NoProvider(format string, args ...any) *Error {
+	e := New(Unavailable, ExecutedNo, format, args...)
+	e.Details = map[string]any{DetailNoProvider: true}
+	return e
+}
+
+// LacksProvider reports whether e comes from [NoProvider], perhaps in a nested call.
+func (e *Error) LacksProvider() bool {
+	return e.Code == Unavailable && e.flaggedAtSource(DetailNoProvider)
+}
+
 // IsLost reports whether a call may have run on a node that is no longer reachable.
 func IsLost(err error) bool {
 	e := From(err)

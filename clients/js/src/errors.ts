@@ -35,8 +35,8 @@ export class MpregError extends Error {
   }
 
   /**
-   * Whether the call failed because of an outage. That is the code `unavailable`, or `notFound` for a function
-   * whose providers are down, also in a nested call.
+   * Whether the call failed because of an outage. That is the code `unavailable`. A node of the previous release
+   * sends `notFound` if a function's providers are down.
    */
   get unavailable(): boolean {
     if (this.code !== codes.notFound) return this.code === codes.unavailable;

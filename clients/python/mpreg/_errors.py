@@ -41,7 +41,7 @@ class Error(Exception):
     def unavailable(self) -> bool:
         """Whether the call failed because of an outage.
 
-        That is the code UNAVAILABLE, or NOT_FOUND for a function whose providers are down, also in a nested call.
+        That is the code UNAVAILABLE. A node of the previous release sends NOT_FOUND if a function's providers are down.
         """
         if self.code != NOT_FOUND:
             return self.code == UNAVAILABLE

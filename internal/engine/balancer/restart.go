@@ -21,7 +21,7 @@ func (p *Picker) RestartingSince(q *Query) time.Time {
 }
 
 // ExplainRestart returns err, the error of a call that has no target left, with a mark if a worker that could run the
-// call is restarting. NotFound then becomes Unavailable, because the function is expected back. An error that the
+// call is restarting. An error that the
 // function itself has returned, or that is not about a missing provider, stays unchanged.
 func (p *Picker) ExplainRestart(q *Query, err error) error {
 	e := rpcerr.From(err)
@@ -30,7 +30,8 @@ func (p *Picker) ExplainRestart(q *Query, err error) error {
 		return err
 	}
 	e = e.WithDetail(rpcerr.DetailRestarting, true)
-	if e.Code == rpcerr.NotFound {
+	if e.LacksProvider() || e.Code == rpcerr.NotFound {
+		delete(e.Details, rpcerr.DetailNoProvider) // the function is expected back
 		e.Code = rpcerr.Unavailable
 		e.Message = registry.RestartingError(q.Function, q.Locs).Message
 	}

@@ -118,7 +118,7 @@ func (w *Waiter) Wait(cause Cause, missing *rpcerr.Error, stop <-chan struct{}) 
 	case cause != ForRoute, missing == nil:
 		// These waits can end without a change of offers, for example at their time limit, so they poll.
 		until.Poll, _ = cluster.CatalogPoll(time.Since(w.started))
-	case missing.Code == rpcerr.Unavailable, missing.Details[rpcerr.DetailHop] != nil:
+	case missing.Code == rpcerr.Unavailable && !missing.LacksProvider(), missing.Details[rpcerr.DetailHop] != nil:
 		// A node is unreachable, or has itself reported the function as missing. Either can pass without a change in
 		// this node's routing table, so poll with jittered backoff. For any other error, only a change of offers helps.
 		until.Poll = w.backoff/2 + rand.N(w.backoff)

@@ -6,7 +6,7 @@ import "github.com/mpreg/mpreg/internal/rpcerr"
 // only a node that has forwarded the call, the coordinator must still get the call through on another path.
 
 // errNotForwardable has the code of a withdrawn function, so that the coordinator's retry costs no budget.
-var errNotForwardable = rpcerr.New(rpcerr.NotFound, rpcerr.ExecutedNo,
+var errNotForwardable = rpcerr.NoProvider(
 	"node no longer provides the function, and may not forward the call to another provider; retry the call")
 
 // handleDenial follows a local attempt that the access file or the entry authorizer has rejected. If only a relay was at

@@ -41,10 +41,10 @@ func Of(err error) Verdict {
 		return Failed
 	case rpcerr.IsRestarting(e):
 		return Restarting
+	case e.LacksProvider(), e.Code == rpcerr.NotFound: // as workers and the previous release say
+		return Withdrawn
 	case e.Code == rpcerr.Unavailable:
 		return Declined
-	case e.Code == rpcerr.NotFound:
-		return Withdrawn
 	case e.Code == rpcerr.InvalidArgument:
 		return Mismatched
 	}
