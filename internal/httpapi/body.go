@@ -14,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/admission"
 	"github.com/mpreg/mpreg/internal/bulk"
+	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 )
@@ -94,6 +95,9 @@ func (c *httpCall) readRequest() (*wire.Request, *rpcerr.Error) {
 	request, err := wire.ParseRequest(trimBOM(body))
 	if err != nil {
 		return nil, rpcerr.From(err).WithExecuted(rpcerr.ExecutedNo)
+	}
+	if e := plan.CheckSpelling(request); e != nil {
+		return nil, e
 	}
 	request.Size, request.Stream, request.Events = len(body), false, false
 	return request, nil

@@ -105,7 +105,7 @@ var commandSchema = object{
 		"args": anyListSchema, "kwargs": anyObjectSchema, "locs": stringListSchema,
 		"refs":   object{"type": "object", "additionalProperties": anyListSchema},
 		"prefer": stringListSchema, "key": object{"type": []string{"string", "number"}},
-		"at_each": stringListSchema, "for_each": stringListSchema, "after": stringListSchema,
+		"at_each": stringListSchema, "for_each": stringListSchema, "after": stringListSchema, "not_null": stringListSchema,
 		"item_paths":     object{"type": "object", "additionalProperties": anyListSchema},
 		"defaults":       object{"type": "object", "additionalProperties": defaultSchema},
 		"require_shards": object{"type": "integer", "minimum": 1},

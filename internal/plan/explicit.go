@@ -49,6 +49,10 @@ func (c *collector) collectExplicit(i int) error {
 			c.steps[i].Key = new(t.Binding)
 			continue
 		}
+		if wire.IsLocPath(t.Pointer) {
+			c.steps[i].Checks = append(c.steps[i].Checks, Check{Binding: new(t.Binding), IsLoc: true, LocPrefix: t.Kwarg})
+			continue
+		}
 		refs = append(refs, t)
 	}
 	slices.SortFunc(refs, func(t, u parsedRef) int { return t.compare(&u) })
@@ -113,6 +117,15 @@ func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
 	if err != nil {
 		return bad("%v", err)
 	}
+	if wire.IsLocPath(pointer) {
+		if len(tokens) > 2 || len(tokens) == 2 && (tokens[1] == "" || strings.Contains(tokens[1], "=")) {
+			return bad(`a loc from a result needs the pointer /at/KEY, with a key such as region and no "=", or else /at`)
+		}
+		if len(tokens) == 2 {
+			t.Kwarg = tokens[1] + "="
+		}
+		return t, c.addInput(i, from, 1+len(ref.Path))
+	}
 	if t.Arg, t.Kwarg, err = findArgument(cmd, tokens); err != nil {
 		return bad("%v", err)
 	}
@@ -126,7 +139,7 @@ func (c *collector) parseRef(i int, ref *wire.Ref) (parsedRef, error) {
 // findArgument returns the argument of cmd that the pointer tokens select.
 func findArgument(cmd *wire.Command, tokens []string) (arg int, kwarg string, err error) {
 	if len(tokens) < 2 || tokens[0] != "args" && tokens[0] != "kwargs" {
-		return 0, "", errors.New("pointer must start with /args/INDEX or /kwargs/KEY")
+		return 0, "", errors.New("pointer must start with /args/INDEX or /kwargs/KEY, or be /key or /at/KEY")
 	}
 	if tokens[0] == "kwargs" {
 		if _, ok := cmd.Kwargs[tokens[1]]; !ok {

@@ -62,6 +62,12 @@ func (c *collector) collectOptions(i int, mode Mode) error {
 	for n := range step.Bindings {
 		byPointer[step.Bindings[n].Pointer] = &step.Bindings[n]
 	}
+	if err := c.collectNotNull(i, byPointer); err != nil {
+		return err
+	}
+	for _, check := range step.Checks {
+		byPointer[check.Pointer] = check.Binding
+	}
 	byPointer[wire.KeyPath] = step.Key
 	if err := c.collectFanOut(i, mode, byPointer); err != nil {
 		return err
@@ -81,6 +87,26 @@ func (c *collector) collectOptions(i int, mode Mode) error {
 	}
 	return c.collectOrder(i)
 }
+
+// collectNotNull records which arguments of command i must not get null.
+func (c *collector) collectNotNull(i int, byPointer map[string]*Binding) error {
+	cmd := &c.cmds[i]
+	for _, entry := range slices.Compact(slices.Sorted(slices.Values(cmd.Options.NotNull))) {
+		pointer, depth := entry, 0
+		for byPointer[pointer] == nil && strings.HasSuffix(pointer, "/*") {
+			pointer, depth = strings.TrimSuffix(pointer, "/*"), depth+1
+		}
+		if byPointer[pointer] == nil || depth > maxNotNullDepth {
+			return invalidRequest(cmd.Name, `command %q: "not_null" has %q, which is not an argument in its "refs"`, cmd.Name, entry).
+				WithDetail(detailPlace, entry)
+		}
+		c.steps[i].Checks = append(c.steps[i].Checks, Check{Binding: byPointer[pointer], Depth: depth})
+	}
+	return nil
+}
+
+// maxNotNullDepth limits how often one part of a result is decoded to look for null.
+const maxNotNullDepth = 32
 
 // collectNamed collects the references of command i in names mode.
 func (c *collector) collectNamed(i int) error {

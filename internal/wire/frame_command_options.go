@@ -24,7 +24,7 @@ func (c *Command) hasTLVs() bool {
 }
 
 // commandOptions codes the options of cmd as TLVs. Their tags are even, because ignoring an option would be incorrect. The
-// exception is "defaults": a node that ignores those fails only if a field is omitted.
+// exceptions are "defaults" and "not_null", which concern only some values of a request that a node can otherwise run.
 func (c *coder) commandOptions(cmd *Command, inRequest bool) {
 	var o CommandOptions
 	if cmd.Options != nil {
@@ -66,6 +66,9 @@ func (c *coder) commandOptions(cmd *Command, inRequest bool) {
 		}
 		if c.tlv(17, "defaults", len(o.Defaults) > 0) {
 			c.defaults(&o.Defaults)
+		}
+		if c.tlv(19, "not_null", len(o.NotNull) > 0) {
+			c.names(&o.NotNull)
 		}
 		if inRequest {
 			c.methodTLVs(cmd)

@@ -20,7 +20,7 @@ const refsStrict = "strict"
 func (in *jsonOptions) apply(c *Command, i int) (present bool, err *rpcerr.Error) {
 	opts := CommandOptions{
 		Prefer: in.Prefer, FanOut: in.Each, Optional: in.Optional, ForEach: in.ForEach,
-		ItemPaths: in.ItemPaths, Defaults: in.Defaults, After: in.After,
+		ItemPaths: in.ItemPaths, Defaults: in.Defaults, After: in.After, NotNull: in.NotNull,
 	}
 	if in.Shards != nil {
 		opts.RequireShards = *in.Shards
@@ -97,6 +97,9 @@ func appendCommandOptions(dst []byte, c *Command) ([]byte, error) {
 	}
 	if len(opts.After) > 0 {
 		dst = appendStrings(append(dst, `,"after":`...), opts.After)
+	}
+	if len(opts.NotNull) > 0 {
+		dst = appendStrings(append(dst, `,"not_null":`...), opts.NotNull)
 	}
 	dst, _ = appendByPointer(dst, "item_paths", opts.ItemPaths, func(dst []byte, p Path) ([]byte, error) { return appendStrings(dst, p), nil })
 	dst, err := appendByPointer(dst, "defaults", opts.Defaults, appendDefault)

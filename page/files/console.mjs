@@ -64,12 +64,12 @@ function functionForm(cluster, nodes, name, offers) {
   return place;
 }
 
-const example = `{"cmds": [
+const example = `{"refs": "strict", "cmds": [
   {"name": "a", "fun": "echo", "args": ["hello"]},
-  {"name": "b", "fun": "echos", "args": ["a", "a"]}
+  {"name": "b", "fun": "echos", "args": [null, "world"], "refs": {"/args/0": ["a"]}}
 ]}`;
 
-/** Returns the form of a request of several commands, which takes what mpreg run takes. */
+/** Returns the form of a request of several commands, which takes what POST /run takes. */
 export function runConsole(cluster, nodes, request = example) {
   const text = el("textarea", { rows: 14, spellcheck: "false", autofocus: true });
   text.value = request;
@@ -81,8 +81,7 @@ export function runConsole(cluster, nodes, request = example) {
       throw new Error(`The request is not valid JSON: ${e.message}`);
     }
   };
-  const hint = request === example ? "An argument that names another command is replaced by that command's result."
-    : "A command's refs list the results that go into its arguments. mpreg run accepts the same JSON.";
+  const hint = "A command's refs list the results that go into its arguments. mpreg run accepts the same JSON.";
   return el("div", {}, heading("Run a request"), el("p", { class: "hint" }, hint),
     requestRunner(cluster, nodes, [labelled("Request", "in JSON", text)], read));
 }

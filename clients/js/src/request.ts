@@ -96,7 +96,17 @@ export class Command {
     return unwrap(this).#addLocs("prefer", locs);
   }
 
-  /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
+  /** Like at, for the loc key=value whose value is the result of source. If key is "", that is the whole loc. */
+  atResult(key: string, source: Command): this {
+    if (typeof key !== "string" || !(source instanceof Command)) throw new TypeError("atResult() takes a key and a command");
+    unwrap(this).#withReferences(key === "" ? source : { [key]: source }, "at");
+    return this;
+  }
+
+  /**
+   * Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. A pattern needs
+   * requireShards or optional.
+   */
   atEach(...locs: (string | readonly string[])[]): this {
     if (locs.flat().length === 0) throw new TypeError("atEach() needs at least one loc");
     return unwrap(this).#addLocs("at_each", locs);

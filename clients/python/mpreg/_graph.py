@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, SupportsIndex, TypeVar, cast, overload
 
 from ._errors import Error, from_wire
+from ._normalize import escape
 from ._options import Options, to_count, to_key, to_locs, to_seconds
 from ._typed import Async, Definition, Function, P, R, Streaming, definition_of
 from ._upload import Upload
@@ -85,6 +86,13 @@ class Command(Reference, Generic[T_co]):
         self._own_fields()["locs"] += to_locs(locs)
         return self
 
+    def at_result(self, key: str, source: Command) -> Command[T_co]:
+        """Like at, for the loc key=value whose value is the result of source. If key is "", that is the whole loc."""
+        if not isinstance(key, str) or not isinstance(source, Command):
+            raise TypeError('at_result takes a key and a command, as in at_result("region", user["region"])')
+        _refer(self._own_fields(), self._owner, f"/at/{escape(key)}" if key else "/at", source)
+        return self
+
     def prefer(self, *locs: str) -> Command[T_co]:
         """Runs the command on a node with these locs if one is available."""
         self._own_fields()["prefer"] = list(to_locs(locs))
@@ -104,8 +112,8 @@ class Command(Reference, Generic[T_co]):
     def at_each(self, *locs: str, require_shards: int = 0) -> Command:
         """Calls the function once for each loc, or each match of a pattern such as "shard=*".
 
-        The result is the list of the calls' results. With require_shards, the command fails unless it finds at
-        least that many shards. Pass the number of all shards, because a lower one lets a lost shard pass.
+        The result is the list of the calls' results. A pattern needs require_shards, the number of all shards, unless
+        the command is optional. With fewer shards, the command fails.
         """
         if not locs:
             raise ValueError("at_each needs at least one loc or pattern")

@@ -12,16 +12,18 @@ import (
 // elementOverhead approximates the memory of one element in bytes, without its argument and result.
 const elementOverhead = 192
 
-// NewList expands the fan-out command r into its elements: one call per shard or, for a map, one per item of the list
+// NewList expands the fan-out of a prepared consumer into its elements: one call per shard or, for a map, one per item of the list
 // that the command maps over. The elements count against the client's quota until the list is released. Inputs and a
 // routing key that are the same for all elements are looked up here, once.
 //
 // NewList returns a list even with an error, so that the fan-out can end in the usual way. That list is empty.
-func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error) {
+// failure is an earlier error of the expansion, or nil.
+func (c *Consumer) NewList(shards []string, failure *rpcerr.Error) (l *List, err *rpcerr.Error) {
+	t, r, err := c.table, c.Record, failure
 	step := &t.job.Plan.Steps[r.Index]
 	count := len(shards)
 	var items []codec.Value
-	if step.List != nil {
+	if step.List != nil && err == nil {
 		items, count, err = reference{t, step.List}.items()
 	}
 	if err == nil {
@@ -34,7 +36,7 @@ func (t *Table) NewList(r *Record, shards []string) (l *List, err *rpcerr.Error)
 			shards = nil
 		}
 	}
-	l = &List{table: t, names: plan.Elements{Command: t.command(r), Shards: shards}, record: r, failed: make(map[int]bool)}
+	l = &List{table: t, names: plan.Elements{Command: c.Command, Shards: shards}, record: r, failed: make(map[int]bool)}
 	if err == nil {
 		l.count = count
 		l.items = items

@@ -6,13 +6,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/nearest" //nolint:depguard // suggests names as a node does
 	"github.com/mpreg/mpreg/internal/rpcerr"  //nolint:depguard // the errors of the node's parser
 	"github.com/mpreg/mpreg/internal/tracing" //nolint:depguard // validates a trace as a node does
 	"github.com/mpreg/mpreg/internal/wire"    //nolint:depguard // the node's parser decides what has an effect
 )
 
-// IgnoredFields lists the fields of a request that have no effect. Nodes accept them for the sake of
-// newer clients and those of the original mpreg, but in a file they are probably mistakes. A field that only
+// IgnoredFields lists the fields of a request that have no effect. A stored file still runs
+// with them, but they are probably mistakes. A field that only
 // spells out its default is not listed, and neither are "role" and "u", which every message has.
 func IgnoredFields(data []byte) []IgnoredField {
 	var l linter
@@ -59,7 +60,7 @@ func (l *linter) unwrap(s *scope) {
 
 func (l *linter) checkRequest(s *scope) {
 	l.drop(s, func(_ int, m member) string { return unsupportedFields[m.name] })
-	l.checkNames(s, requestFields)
+	l.checkNames(s, wire.RequestFields)
 	l.checkChildren(s)
 	if r, err := s.parse(s.members); err == nil {
 		if r.HedgeMS > 0 && !r.Hedge {
@@ -81,7 +82,7 @@ func (l *linter) checkRequest(s *scope) {
 		if mode != "strict" {
 			l.drop(command, func(_ int, m member) string { return optionAdvice(m) })
 		}
-		l.checkNames(command, commandFields)
+		l.checkNames(command, wire.CommandFields)
 		l.checkChildren(command)
 		l.checkOptions(command)
 	}
@@ -95,7 +96,7 @@ func requestOf(mode, command string) string {
 // option. In those modes a node either rejects an option or ignores it.
 func optionAdvice(m member) string {
 	name := strings.ToLower(m.name)
-	if !slices.Contains(optionFields, name) || m.value == "null" {
+	if !slices.Contains(wire.OptionFields, name) || m.value == "null" {
 		return ""
 	}
 	advice := `it needs "refs":"strict" in the request`
@@ -118,7 +119,7 @@ func (l *linter) checkNames(s *scope, known []string) {
 		if slices.Contains(known, strings.ToLower(m.name)) {
 			recognized = append(recognized, m)
 		} else {
-			l.ignored = append(l.ignored, IgnoredField{at: s.at, name: m.name, meant: meantField(m.name, missing)})
+			l.ignored = append(l.ignored, IgnoredField{at: s.at, name: m.name, meant: nearest.Field(m.name, missing)})
 		}
 	}
 	s.members = recognized
