@@ -91,7 +91,7 @@ type ShopRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r ShopRegistrar) Register(server *mpreg.Server, impl Shop, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_ShopArchive.Register(server, impl.Archive, locs, options(r.ArchiveOptions, mpreg.Params("order"))...),

@@ -17,6 +17,12 @@ type Crossing struct{}
 
 func (Crossing) crosses() {}
 
+// Crosses reports whether the value of a context key crosses a boundary.
+func Crosses(key any) bool {
+	_, isMarked := key.(interface{ crosses() })
+	return isMarked || key == cancelKey
+}
+
 // A boundary is a context with the deadline and cancellation of a caller's context. Once it is closed, it takes its
 // values from base instead, except those whose keys are marked as [Crossing].
 type boundary struct {
@@ -50,13 +56,10 @@ type nearestKey struct{}
 
 // Value implements [context.Context].
 func (b *boundary) Value(key any) any {
-	switch key.(type) {
-	case nearestKey:
+	if key == (nearestKey{}) {
 		return b
-	case interface{ crosses() }:
-		return b.Context.Value(key)
 	}
-	if key == cancelKey || !b.closed.Load() {
+	if Crosses(key) || !b.closed.Load() {
 		return b.Context.Value(key)
 	}
 	return b.base.Value(key)

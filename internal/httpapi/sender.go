@@ -60,38 +60,8 @@ func (s *Sender) Do(ctx context.Context, request *wire.Request, results codec.Co
 	}
 	ctx, quota, leave := h.enter(ctx, s.caller, s.r.RemoteAddr)
 	defer leave()
-	origin := s.origin(quota)
-	limit := h.node.Config.MaxMessageBytes
-	if _, growth := request.Packing(); growth > 0 && int64(sizeOf(request))+growth > limit {
-		request = request.Unpacked()
-	}
-	request.Size = sizeOf(request)
-	if int64(request.Size) > limit {
-		e := rpcerr.LimitError("message_bytes", limit, rpcerr.ExecutedNo, "request exceeds the limit of %d bytes", limit)
-		h.engine.CountRejected(origin, request, e)
-		return nil, e
-	}
-	response, err := h.engine.Caller(origin, results).WithinHandler(s.r.Context()).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
-	if err != nil {
-		return nil, err
-	}
-	if err := wire.CheckResultSize(limit, response.Results...); err != nil {
-		e := rpcerr.From(err)
-		h.engine.CountUndelivered(origin, request, e)
-		return nil, e
-	}
-	return response, nil
-}
-
-// sizeOf estimates the message that request would need, so that it counts against the limits on memory.
-func sizeOf(request *wire.Request) (size int) {
-	for i := range request.Commands {
-		size += request.Commands[i].Size()
-	}
-	for name, value := range request.Headers {
-		size += len(name) + len(value)
-	}
-	return size
+	request.Size = request.EstimateSize()
+	return h.engine.Caller(s.origin(quota), results).WithinHandler(s.r.Context()).Do(h.tracedContext(ctx, s.r.Header), request, receiver)
 }
 
 // Codec returns the node's codec.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"unicode/utf8"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
@@ -112,6 +113,14 @@ func CheckResultSize(limit int64, results ...Result) error {
 	}
 	if size > limit {
 		return responseTooLarge(limit).WithExecuted(rpcerr.ExecutedYes)
+	}
+	return nil
+}
+
+// CheckItemSize is like [CheckResultSize] for a stream item. A limit of 0 means none.
+func CheckItemSize(limit int64, item codec.Value) *rpcerr.Error {
+	if limit > 0 && int64(len(item.Bytes())) > limit {
+		return itemTooLarge(limit).WithExecuted(rpcerr.ExecutedYes)
 	}
 	return nil
 }

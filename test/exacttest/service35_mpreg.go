@@ -39,7 +39,7 @@ type Service35Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Service35Registrar) Register(server *mpreg.Server, impl Service35, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Service35Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),

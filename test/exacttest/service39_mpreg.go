@@ -39,7 +39,7 @@ type Service39Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Service39Registrar) Register(server *mpreg.Server, impl Service39, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Service39Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),

@@ -39,7 +39,7 @@ type Service3Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Service3Registrar) Register(server *mpreg.Server, impl Service3, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Service3Do.Register(server, impl.Do, locs, options(r.DoOptions, mpreg.Params("seed", "a", "b", "c"))...),

@@ -61,7 +61,7 @@ type Sink17Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Sink17Registrar) Register(server *mpreg.Server, impl Sink17, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Sink17Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),

@@ -61,7 +61,7 @@ type Sink4Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Sink4Registrar) Register(server *mpreg.Server, impl Sink4, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Sink4Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),

@@ -61,7 +61,7 @@ type Sink7Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Sink7Registrar) Register(server *mpreg.Server, impl Sink7, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Sink7Drain.Register(server, impl.Drain, locs, options(r.DrainOptions, mpreg.Params("values"))...),

@@ -51,7 +51,7 @@ type Source12Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Source12Registrar) Register(server *mpreg.Server, impl Source12, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Source12List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),

@@ -51,7 +51,7 @@ type Source7Registrar struct {
 // Register registers the methods of impl with the given locs.
 func (r Source7Registrar) Register(server *mpreg.Server, impl Source7, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_Source7List.Register(server, impl.List, locs, options(r.ListOptions, mpreg.Params("seed"))...),

@@ -41,7 +41,7 @@ type AccountsRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r AccountsRegistrar) Register(server *mpreg.Server, impl Accounts, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_AccountsLoad.Register(server, impl.Load, locs, options(r.LoadOptions, mpreg.Params("id"),

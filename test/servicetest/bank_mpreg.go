@@ -62,7 +62,7 @@ type BankRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r BankRegistrar) Register(server *mpreg.Server, impl Bank, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_BankBalances.Register(server, impl.Balances, locs, options(r.BalancesOptions, mpreg.Params("ids"))...),

@@ -86,7 +86,7 @@ type EditorRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r EditorRegistrar) Register(server *mpreg.Server, impl Editor, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_EditorAdd.Register(server, impl.Add, locs, options(r.AddOptions, mpreg.Params("to", "from"))...),

@@ -74,7 +74,7 @@ type FormsRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r FormsRegistrar) Register(server *mpreg.Server, impl Forms, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_FormsAdopt.Register(server, impl.Adopt, locs, options(r.AdoptOptions, mpreg.Params("stage", "pet", "owner"))...),

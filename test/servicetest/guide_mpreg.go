@@ -131,7 +131,7 @@ type GuideRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r GuideRegistrar) Register(server *mpreg.Server, impl Guide, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_GuideAds.Register(server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),

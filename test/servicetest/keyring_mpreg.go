@@ -69,7 +69,7 @@ type KeyringRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r KeyringRegistrar) Register(server *mpreg.Server, impl Keyring, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_KeyringCount.Register(server, impl.Count, locs, options(r.CountOptions, mpreg.Params("uses"))...),

@@ -169,13 +169,15 @@ export class Connection {
   async #follow(link: Link, move: Incoming): Promise<void> {
     if (move.home) this.#order.home = move.home;
     const mayMove = () => this.current() === link && !this.workers;
-    if (!move.condition || this.#moving) return;
+    if (!move.condition) return;
+    if (this.current() !== link) return link.send('{"role":"moved"}'); // the node holds requests until it gets an answer
+    if (this.#moving) return;
     this.#moving = true;
     const better = mayMove() ? await dialBetter(this.config, this.#order, link, move, this.closing).catch(() => undefined) : undefined;
     this.#moving = false;
     if (!better || !mayMove()) {
       better?.close("the link is no longer needed");
-      return link.send('{"role":"stayed"}');
+      return link.send(this.current() === link ? '{"role":"stayed"}' : '{"role":"moved"}');
     }
     this.#order.connected([better.url]);
     this.#adopt(better);

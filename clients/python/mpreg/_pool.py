@@ -108,7 +108,11 @@ class Pool:
 
     def _follow(self, connection: Connection, message: Message) -> None:
         self._dialer.home = message.get("home") or self._dialer.home
-        if message.get("condition") and connection is self.usable() and (self._moving is None or self._moving.done()):
+        if not message.get("condition"):
+            return
+        if connection is not self.usable():  # the node holds requests until it gets an answer
+            connection.send('{"role":"moved"}')
+        elif self._moving is None or self._moving.done():
             self._moving = self.loop.create_task(self._move(connection, message))
 
     async def _move(self, current: Connection, message: Message) -> None:
@@ -120,6 +124,7 @@ class Pool:
             current.leave(move_unwritten=False)
         else:
             better.close()
+            current.send('{"role":"moved"}')
 
     def _back_off(self, failure: Error) -> None:
         now = time.monotonic()

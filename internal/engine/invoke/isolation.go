@@ -14,7 +14,11 @@ import (
 // in which the tracer adds its values again. endStep ends that step, and may be nil.
 func (c *Call) isolate(ctx context.Context) (_ context.Context, endStep func(error)) {
 	node := c.job.Node
-	ctx = boundary.Closed(ctx, node.Context())
+	if s, ok := ctx.(*Scope); ok {
+		ctx = (*isolatedScope)(s)
+	} else {
+		ctx = boundary.Closed(ctx, node.Context())
+	}
 	if node.Options.Tracer == nil {
 		return ctx, nil
 	}
@@ -23,3 +27,17 @@ func (c *Call) isolate(ctx context.Context) (_ context.Context, endStep func(err
 		Node: node.Name(), NodeID: node.ID,
 	})
 }
+
+// An isolatedScope is a Scope behind a [boundary.Closed], without the allocation.
+type isolatedScope Scope
+
+// Value implements [context.Context].
+func (s *isolatedScope) Value(key any) any {
+	if boundary.Crosses(key) {
+		return (*Scope)(s).Value(key)
+	}
+	return s.runner.env.Node.Context().Value(key)
+}
+
+// AfterFunc is [Scope.AfterFunc].
+func (s *isolatedScope) AfterFunc(f func()) (stop func() bool) { return (*Scope)(s).AfterFunc(f) }

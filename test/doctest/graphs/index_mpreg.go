@@ -41,7 +41,7 @@ type IndexRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r IndexRegistrar) Register(server *mpreg.Server, impl Index, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_IndexRank.Register(server, impl.Rank, locs, options(r.RankOptions, mpreg.Params("hits"))...),

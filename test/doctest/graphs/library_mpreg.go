@@ -44,7 +44,7 @@ type LibraryRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r LibraryRegistrar) Register(server *mpreg.Server, impl Library, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_LibraryJoin.Register(server, impl.Join, locs, options(r.JoinOptions, mpreg.Params("member"))...),

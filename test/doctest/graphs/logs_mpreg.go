@@ -51,7 +51,7 @@ type LogsRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r LogsRegistrar) Register(server *mpreg.Server, impl Logs, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_LogsCount.Register(server, impl.Count, locs, options(r.CountOptions, mpreg.Params("file"))...),

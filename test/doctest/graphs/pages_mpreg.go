@@ -46,7 +46,7 @@ type PagesRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r PagesRegistrar) Register(server *mpreg.Server, impl Pages, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_PagesAds.Register(server, impl.Ads, locs, options(r.AdsOptions, mpreg.Params("query"))...),

@@ -51,7 +51,7 @@ type TicketsRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r TicketsRegistrar) Register(server *mpreg.Server, impl Tickets, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_TicketsBook.Register(server, impl.Book, locs, options(r.BookOptions, mpreg.Params("order"))...),

@@ -135,7 +135,7 @@ type LedgerRegistrar struct {
 // Register registers the methods of impl with the given locs.
 func (r LedgerRegistrar) Register(server *mpreg.Server, impl Ledger, locs ...string) error {
 	options := func(own []mpreg.FuncOption, declared ...mpreg.FuncOption) []mpreg.FuncOption {
-		return slices.Concat([]mpreg.FuncOption{mpreg.Isolated()}, declared, r.Options, own)
+		return slices.Concat(declared, r.Options, own)
 	}
 	return errors.Join(
 		_LedgerAllow.Register(server, impl.Allow, locs, options(r.AllowOptions, mpreg.Params("scope"))...),
