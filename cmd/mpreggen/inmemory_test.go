@@ -30,7 +30,7 @@ var outlines = map[string]string{
 
 	"github.com/mpreg/mpreg": `package mpreg
 		type (Server struct{}; FuncOption func(); CallOption func(); Def[F any] string; Kwargs map[string]any)
-		var (Isolated func() FuncOption; Params, Doc func(...string) FuncOption)`,
+		var Params, Doc func(...string) FuncOption`,
 	"github.com/mpreg/mpreg/exact": `package exact; import "github.com/mpreg/mpreg"
 		type (Form struct{}; Method struct{})
 		func NewForm(send, accept []string) Form { return Form{} }

@@ -107,7 +107,7 @@ func isolatedContext(c *cell) {
 	leaks := func(ctx context.Context, _ any) bool {
 		return ctx.Value(key{}) != nil || mpreg.FromContext(ctx) == callers
 	}
-	testkit.Must(c, c.executingNode().Replace("identity", mpreg.Func(leaks, mpreg.Isolated())))
+	testkit.Must(c, c.executingNode().Replace("identity", leaks))
 	ctx := mpreg.NewContext(context.WithValue(c.ctx, key{}, "value"), callers)
 	c.wantResult(c.send(ctx, call("identity", nil)), false)
 }

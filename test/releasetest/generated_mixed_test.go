@@ -1,6 +1,7 @@
 package releasetest_test
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"os"
@@ -37,7 +38,8 @@ func TestExactCode(t *testing.T) {
 func TestPlainCode(t *testing.T) {
 	withRelease(t, func(t *testing.T, old, today *version) {
 		released := releasedService(t, old, plainFlags)
-		module := newServiceModule(t, today, plainFlags, released.code)
+		const option = "mpreg.Isolated()" // which docs/UPGRADING.md says to delete
+		module := newServiceModule(t, today, plainFlags, bytes.ReplaceAll(released.code, []byte(option), nil))
 		builds := map[string]string{"released": released.program, "upgraded": module.mustBuild()}
 		testkit.Must(t, module.generate())
 		builds["regenerated"] = module.mustBuild()

@@ -42,14 +42,13 @@ func TestContextIsTheSameEverywhere(t *testing.T) {
 	wantReceipt(mpreg.NewContext(ctx, server.Client()), t, options, want)
 	wantReceipt(mpreg.NewContext(ctx, nodetest.Connect(t, server.URL())), t, options, want)
 
-	// A function without the option still sees the caller's values, even after an isolated one in the same request.
 	r := mpreg.NewRequest()
 	isolated := BillingCharge.Add(r, "ada", Money(1))
 	plain := r.Add("plain").After(isolated)
 	both := r.Add("echos", isolated.Field("Text"), plain)
 	response, err := server.Client().With(options...).Do(ctx, r)
 	testkit.Must(t, err)
-	if got, err := mpreg.Get[[2]string](response, both); got[0] != want || !strings.HasPrefix(got[1], "caller") {
+	if got, err := mpreg.Get[[2]string](response, both); got[0] != want || got[1] != want {
 		t.Errorf("in a graph: got %q, %v", got, err)
 	}
 	testkit.Eventually(t, "every step has ended", func() bool { return openSteps.Load() == 0 })
@@ -63,12 +62,11 @@ func TestFunctionDoesNotInheritClient(t *testing.T) {
 		return len(locs), err
 	}
 	server.MustRegister("plain", nested, "eu")
-	server.MustRegister("isolated", mpreg.Func(nested, mpreg.Isolated()), "eu")
 	server.MustRegister("own", func(ctx context.Context) (int, error) {
 		return nested(mpreg.NewContext(ctx, mpreg.FromContext(ctx).With(mpreg.At("eu"))))
 	}, "eu")
 	ctx := mpreg.NewContext(t.Context(), server.Client().With(mpreg.At("eu")))
-	for function, want := range map[string]int{"plain": 0, "isolated": 0, "own": 1} {
+	for function, want := range map[string]int{"plain": 0, "own": 1} {
 		if got, err := mpreg.Call[int](ctx, mpreg.FromContext(ctx), function); got != want || err != nil {
 			t.Errorf("%s: its call had %d locs, %v; want %d", function, got, err, want)
 		}

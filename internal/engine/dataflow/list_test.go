@@ -18,7 +18,7 @@ var mapAndUse = []wire.Command{command("a", "f"), enginetest.Map("m", "f", "a"),
 func (f *fixture) finishMap(results ...codec.Value) {
 	f.t.Helper()
 	f.finish(0, enginetest.JSON("[1,2]"), false)
-	l, err := f.NewList(f.Record(1), nil)
+	l, err := new(f.Consumer(f.Record(1))).NewList(nil, nil)
 	if err != nil || l.Len() != 2 {
 		f.t.Fatalf("%d elements, %v", l.Len(), err)
 	}
@@ -60,7 +60,7 @@ func TestLeasedElementsStayWhereTheyAre(t *testing.T) {
 func TestMapNeedsList(t *testing.T) {
 	withTable(t, mapAndUse, func(t *testing.T, f *fixture) {
 		f.finish(0, enginetest.JSON("7"), false)
-		l, err := f.NewList(f.Record(1), nil)
+		l, err := new(f.Consumer(f.Record(1))).NewList(nil, nil)
 		testkit.WantError(t, "call", err, rpcerr.InvalidArgument, rpcerr.ExecutedNo)
 		if l.Len() != 0 {
 			t.Errorf("%d elements, want none", l.Len())
@@ -71,7 +71,7 @@ func TestMapNeedsList(t *testing.T) {
 func TestListFailsOnceItExceedsResponse(t *testing.T) {
 	withTable(t, []wire.Command{enginetest.AtEach("a", "f", "shard=*")}, func(t *testing.T, f *fixture) {
 		f.job.Node.Config.MaxMessageBytes = 100
-		l, _ := f.NewList(f.Record(0), []string{"shard=1", "shard=2", "shard=3"})
+		l, _ := new(f.Consumer(f.Record(0))).NewList([]string{"shard=1", "shard=2", "shard=3"}, nil)
 		if err := l.Store(&Outcome{Record: l.Element(0), Value: large}); err != nil {
 			t.Fatal(err)
 		}

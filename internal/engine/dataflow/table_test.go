@@ -164,17 +164,15 @@ func TestRoutingKeyFromResult(t *testing.T) {
 	})
 }
 
-func TestFailurePropagatesToFallback(t *testing.T) {
+func TestOnlyOptionalCommandFallsBack(t *testing.T) {
 	optional := command("b", "f", "a")
 	optional.Options = &wire.CommandOptions{Optional: &wire.Optional{Fallback: enginetest.JSON("-1")}}
 	withTable(t, []wire.Command{command("a", "f"), optional, command("c", "f", "b")}, func(t *testing.T, f *fixture) {
 		fallbacks := f.fallbacks
-		if !fallbacks.Optional(0) || !fallbacks.Optional(1) || fallbacks.Optional(2) {
-			t.Fatal("want a and b to be optional")
+		a, b := Outcome{Record: f.Record(0), Err: errBoom}, Outcome{Record: f.Record(1), Err: errBoom}
+		if fallbacks.Apply(t.Context(), &a); a.Err == nil {
+			t.Fatal("the input of an optional command may fail")
 		}
-		fallbacks.Apply(t.Context(), &Outcome{Record: f.Record(0), Err: errBoom})
-		b := Outcome{Record: f.Record(1), Err: fallbacks.MissingInput(1)}
-		testkit.WantError(t, "call", b.Err, rpcerr.Failed, rpcerr.ExecutedNo)
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		fallbacks.Apply(canceled, &b)
@@ -182,7 +180,7 @@ func TestFailurePropagatesToFallback(t *testing.T) {
 			t.Fatal("a canceled request uses a fallback")
 		}
 		fallbacks.Apply(t.Context(), &b)
-		if b.Err != nil || b.Value.String() != "-1" || fallbacks.MissingInput(2) != nil || len(fallbacks.LeftOut()) != 2 {
+		if b.Err != nil || b.Value.String() != "-1" || len(fallbacks.LeftOut()) != 1 {
 			t.Errorf("got %+v, and left out %v", b, fallbacks.LeftOut())
 		}
 	})

@@ -107,9 +107,6 @@ func TestErrorIsCountedOnce(t *testing.T) {
 			start(t.Context(), r, 0).Expanded(t.Context(), Expansion{Missing: missing})
 		}, 2},
 		"canceled": {func(r *Request) { start(canceled, r, 0).End(canceled, &Outcome{Err: errBoom}) }, 0},
-		"missing input": {func(r *Request) {
-			start(t.Context(), r, 0).End(t.Context(), &Outcome{Err: errBoom, MissingInput: true})
-		}, 0},
 		"recomputation": {func(r *Request) { start(t.Context(), r, 0).End(t.Context(), &Outcome{Err: errBoom, Rerun: true}) }, 0},
 		"counted while it ran": {func(r *Request) {
 			c := start(t.Context(), r, 0)

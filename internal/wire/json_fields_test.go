@@ -1,6 +1,11 @@
-package requestfile
+package wire_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/mpreg/mpreg/internal/nearest"
+	"github.com/mpreg/mpreg/internal/wire"
+)
 
 func TestFieldSuggestion(t *testing.T) {
 	for name, want := range map[string]string{
@@ -8,7 +13,7 @@ func TestFieldSuggestion(t *testing.T) {
 		"loc": "locs", "locations": "locs", "references": "refs", "stream": "", "": "", "x": "",
 		"foreach": "for_each", "forEach": "for_each", "ateach": "at_each", "required_shards": "require_shards", "require": "require_shards",
 	} {
-		if got := meantField(name, commandFields); got != want {
+		if got := nearest.Field(name, wire.CommandFields); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)
 		}
 	}
@@ -16,7 +21,7 @@ func TestFieldSuggestion(t *testing.T) {
 		"commands": "cmds", "cmd": "cmds", "retrun": "return", "timeout": "timeout_ms", "references": "refs",
 		"cluster": "cluster_id", "stream": "", "window": "", "events": "", "user": "",
 	} {
-		if got := meantField(name, requestFields); got != want {
+		if got := nearest.Field(name, wire.RequestFields); got != want {
 			t.Errorf("%q: %q, want %q", name, got, want)
 		}
 	}
