@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/mpreg/mpreg/internal/engine/invoke"
 	"github.com/mpreg/mpreg/internal/hook"
 	"github.com/mpreg/mpreg/internal/httpapi"
 	"github.com/mpreg/mpreg/internal/nodestate"
@@ -235,7 +236,9 @@ func (s *Server) requestDrain(ctx context.Context, id string) error {
 	info := InfoFromContext(ctx)
 	s.node.Log.Info("drain requested", "caller", info.Identity.Name, "peer", info.Peer)
 	s.stop()
-	if len(s.drainHooks()) > 0 && ctx.Value(http.ServerContextKey) != nil { // a Shutdown among them would wait for this request
+	// ctx hides the values of the caller's context, and its scope does not.
+	inHandler := invoke.ScopeOf(ctx).Value(http.ServerContextKey) != nil
+	if len(s.drainHooks()) > 0 && inHandler { // a Shutdown among them would wait for this request
 		return nil
 	}
 	select {
