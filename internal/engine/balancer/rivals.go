@@ -12,7 +12,8 @@ import (
 
 // This file keeps a call from treating different shards as replicas. Registrations are rivals if they match a call and have
 // different values for a key that the call does not name, such as region=eu and region=us. The resources of their nodes do
-// not count. The call is refused if a rival is among its best matches, and otherwise never uses one as a standby.
+// not count. The call is refused if a rival is among its best matches, unless it prefers a registration that is none. It
+// never uses one as a standby.
 
 // rivals describes the rivals of one call.
 type rivals struct {
@@ -96,6 +97,8 @@ func (r *rivals) add(offered, named []string, rank int) {
 	}
 }
 
+func (r *rivals) contests(loc string) bool { return r.byKey[route.KeyOf(loc)] != nil }
+
 // avoidRivals returns choice, or a replacement if it is a standby that has rivals.
 func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, err error) {
 	r := p.rivalsOf(&q.Query, q.node)
@@ -103,6 +106,9 @@ func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Nod
 		return choice, nil
 	}
 	contested := r.best
+	if choice.Preferred && !slices.ContainsFunc(p.locsOf(choice.Target, q.Function, q.preferredLocs()), r.contests) {
+		return choice, nil
+	}
 	if contested == nil && p.rivalryOf(r, choice, q) != nil {
 		plain := *q
 		plain.prefer, plain.BestRank = nil, true

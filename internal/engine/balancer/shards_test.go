@@ -77,9 +77,11 @@ func TestRequireShards(t *testing.T) {
 func TestPatternWithoutMatch(t *testing.T) {
 	env := threeShards(t)
 	r := enginetest.Request(enginetest.AtEach("a", "f", "zone=*", "shard=1"))
+	r.Commands[0].Options.RequireShards = 1
 	_, _, err := findShards(t.Context(), t, env, r)
-	testkit.WantError(t, "call", err, rpcerr.NotFound, rpcerr.ExecutedNo)
+	testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 
+	r.Commands[0].Options.RequireShards = 0
 	r.Commands[0].Options.Optional = new(wire.Optional)
 	shards, leftOut, err := findShards(t.Context(), t, env, r)
 	if err != nil || !slices.Equal(shards, []string{"shard=1"}) || len(leftOut) != 1 || leftOut[0].Loc != "zone=*" {
@@ -123,10 +125,11 @@ func TestShardOfRestartingWorker(t *testing.T) {
 		if got, leftOut, err := find("shard=*"); len(got) != 3 || len(leftOut) != 1 || leftOut[0].Loc != "shard=4" {
 			t.Errorf("with other shards: got %q, left out %v, %v", got, leftOut, err)
 		}
-		_, _, err := find("rack=*")
-		testkit.WantError(t, "call", err, rpcerr.NotFound, rpcerr.ExecutedNo)
-		_, _, err = find("zone=*")
-		testkit.WantError(t, "call", err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+		for _, pattern := range []string{"rack=*", "zone=*"} {
+			if got, leftOut, err := find(pattern); len(got) != 0 || len(leftOut) == 0 {
+				t.Errorf("%s: got %q, left out %v, %v", pattern, got, leftOut, err)
+			}
+		}
 
 		restart()
 		time.AfterFunc(maxRestartWait/2, func() { enginetest.Register(t, env, "f", func() {}, "shard=4", "zone=a") })
