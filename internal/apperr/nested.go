@@ -42,7 +42,12 @@ func Propagate(e *rpcerr.Error, err error) *rpcerr.Error {
 		}
 		out.Details = e.WithoutRepeats().CauseDetails() // Carrying lists them again
 	}
-	if call := deepCall(err); call != nil {
+	call, deep := firstCall(err)
+	if recoded := call != nil && e.Function == ""; recoded && len(out.Message) > maxNestedMessage { // it has no causes to count
+		wraps, _ := call.Details[rpcerr.DetailLongWraps].(int64)
+		out, deep = out.WithDetail(rpcerr.DetailLongWraps, wraps+1), deep || wraps >= rpcerr.MaxCauses
+	}
+	if deep {
 		out.Cause = &maskedError{err: err, deep: true} // Carrying describes what it hides
 		wrapped := out.Message != call.Message && strings.Contains(out.Message, call.Message)
 		if wrapped && len(out.Message) > maxNestedMessage {
@@ -71,10 +76,9 @@ func withCallName(e *rpcerr.Error) string {
 	return fmt.Sprintf("calling %q on node %q: %s", e.Function, e.Node, e.Message)
 }
 
-// deepCall returns the first error of a call in err's tree, if that tree has passed through at least
-// [rpcerr.MaxCauses] calls. Otherwise it returns nil.
-func deepCall(err error) *rpcerr.Error {
-	var first *rpcerr.Error
+// firstCall returns the first error of a call in err's tree, or nil. deep reports whether that tree has passed through at least
+// [rpcerr.MaxCauses] calls.
+func firstCall(err error) (first *rpcerr.Error, deep bool) {
 	depth := 0
 	var visit func(error) bool
 	visit = func(err error) (skip bool) {
@@ -92,10 +96,7 @@ func deepCall(err error) *rpcerr.Error {
 		return false
 	}
 	walk(err, visit)
-	if first == nil || max(depth, first.CauseCount()) < rpcerr.MaxCauses {
-		return nil
-	}
-	return first
+	return first, first != nil && max(depth, first.CauseCount()) >= rpcerr.MaxCauses
 }
 
 // Output returns the first [DetailOutput] in err's tree that belongs to a call of function, or nil. An interceptor's error

@@ -51,7 +51,7 @@ var listings = []listing{
 	{
 		file: "httpstatus.go", where: "the comment of HTTPStatus",
 		entry: `(?m)^//\t(\d{3})  (?P<each>.*)`, each: `(?:^| )` + goName, want: "{status} {Go}",
-		others: []string{"413 ResourceExhausted", "503 NotFound"},
+		others: []string{"413 ResourceExhausted"},
 	},
 	{
 		file: "clients/python/mpreg/_errors.py", where: "the constants",

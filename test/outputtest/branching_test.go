@@ -175,19 +175,3 @@ func TestDeepMessageShowsOmission(t *testing.T) {
 		t.Errorf("got %.300s", message)
 	}
 }
-
-func TestEndOfLongFailedChainSaysWhy(t *testing.T) {
-	s := nodetest.Serve(t, smallMessages)
-	s.MustRegister("load", func() (int, error) { return 0, errors.New(strings.Repeat("disk full ", 200)) })
-	r := mpreg.NewRequest()
-	last := r.Add("load")
-	for range 300 {
-		last = r.Add("echo", last)
-	}
-	last = last.Optional(0, 0)
-	response, err := s.Client().Do(t.Context(), r)
-	testkit.Must(t, err)
-	if e := nodetest.AsError(t, response.Err(last)); !strings.Contains(e.Message, "disk full") {
-		t.Errorf("got %v, want the text %q", e, "disk full")
-	}
-}

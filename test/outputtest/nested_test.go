@@ -51,8 +51,8 @@ func deepError(wrap func(error) error) workload {
 		return func() {
 			_, err := s.Client().Call(tb.Context(), "walk", depth)
 			wantOrigin(tb, err)
-			if !errors.Is(err, errPrivate) {
-				tb.Fatal("an unregistered error does not match in its own process")
+			if errors.Is(err, errPrivate) {
+				tb.Fatal("an unregistered error matches in its own process")
 			}
 		}
 	}

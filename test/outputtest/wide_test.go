@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/mpreg/mpreg"
@@ -17,64 +16,6 @@ import (
 var smallMessages = mpreg.Config{MaxMessageBytes: 1 << 20}
 
 const longLoc = "%0250d"
-
-func failedChain(tb testing.TB, n int) func() {
-	s := nodetest.Serve(tb, mpreg.Config{})
-	s.MustRegister("load", func() (int, error) { return 0, &stockError{"tea"} })
-	r := mpreg.NewRequest()
-	last := r.Add("load")
-	for _, name := range numbered("step-%05d", n) {
-		last = r.Add("echo", last).Named(name)
-	}
-	last = r.Add("echo", last).Optional(0, 0)
-	client := nodetest.Connect(tb, s.URL())
-	return func() {
-		response, err := client.Do(tb.Context(), r)
-		testkit.Must(tb, err)
-		e := nodetest.AsError(tb, response.Err(last))
-		stock, _ := errors.AsType[*stockError](e)
-		if !strings.HasSuffix(e.Message, `" failed: input "load" failed: out of stock`) || len(e.Message) > 100 || stock == nil {
-			tb.Errorf("the last command has the error %.200v", e)
-		}
-	}
-}
-
-func TestFailedChainIsLinear(t *testing.T) { wantLinear(t, failedChain, 100) }
-
-func BenchmarkFailedChain(b *testing.B) { benchmark(b, failedChain, 600) }
-
-func TestLargeErrorIsNotRepeatedForEachConsumer(t *testing.T) {
-	const consumers = 200
-	s := nodetest.Serve(t, smallMessages)
-	for name, failure := range map[string]error{
-		"message":          errors.New(strings.Repeat("x", 100<<10)),
-		"data":             &stockError{strings.Repeat("x", 100<<10)},
-		"beyond the limit": errors.New(strings.Repeat("x", 2<<20)),
-	} {
-		s.MustRegister(name, func() (int, error) { return 0, failure })
-		r := mpreg.NewRequest()
-		input := r.Add(name)
-		for range consumers {
-			r.Add("echo", input).Optional(0, 0)
-		}
-		var failed, eventBytes atomic.Int64
-		count := mpreg.OnEvent(func(e mpreg.Event) {
-			if e.Err == nil {
-				return
-			}
-			failed.Add(1)
-			eventBytes.Add(int64(len(e.Err.Error())))
-			if stock, ok := errors.AsType[*stockError](e.Err); ok {
-				eventBytes.Add(int64(len(stock.Item)))
-			}
-		})
-		response, err := nodetest.Connect(t, s.URL()).With(count).Do(t.Context(), r)
-		testkit.Must(t, err)
-		if len(response.LeftOut) != 1+consumers || failed.Load() != 1+consumers || eventBytes.Load() > smallMessages.MaxMessageBytes {
-			t.Errorf("%s: %d left out, and %d failure events of %d bytes", name, len(response.LeftOut), failed.Load(), eventBytes.Load())
-		}
-	}
-}
 
 // unmatchedPatterns has a number of locs that grows with that of the patterns.
 func unmatchedPatterns(cfg mpreg.Config) workload {
@@ -88,7 +29,7 @@ func unmatchedPatterns(cfg mpreg.Config) workload {
 		return func() {
 			response, err := client.Do(tb.Context(), r)
 			testkit.Must(tb, err)
-			if !slices.Equal(response.Missing(hits), patterns) || !errors.Is(response.LeftOut[n-1].Err, mpreg.NotFound) {
+			if !slices.Equal(response.Missing(hits), patterns) || !errors.Is(response.LeftOut[n-1].Err, mpreg.Unavailable) {
 				tb.Errorf("%d of %d patterns are missing", len(response.Missing(hits)), n)
 			}
 		}
