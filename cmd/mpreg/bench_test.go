@@ -64,7 +64,7 @@ func TestBench(t *testing.T) {
 	if n := calls.Load(); n != 1+40+1 {
 		t.Errorf("the function ran %d times", n)
 	}
-	expect(t, exitNotExecuted, "not_found", "bench", "fails", "4", "--loc", "gpu")
+	expect(t, exitNotExecuted, "unavailable", "bench", "fails", "4", "--loc", "gpu")
 	for _, flag := range []string{"--callers=0", "--rate=-1", "--rate=NaN", "--count=-1"} {
 		expect(t, exitUsage, flag[:5], "bench", flag)
 	}

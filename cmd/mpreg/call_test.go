@@ -152,10 +152,10 @@ func TestCallRejected(t *testing.T) {
 		args []string
 		hint string
 	}{
-		{"no such function", mpreg.NotFound, []string{"predict"}, lists},
-		{"a misspelt function", mpreg.NotFound, []string{"Scales"}, `did you mean "scale"? ` + lists},
-		{"a misspelt function that every node has", mpreg.NotFound, []string{"ehco"}, `did you mean "echo"? ` + lists},
-		{"no such loc", mpreg.NotFound, []string{"where", "--loc", "tpu"}, lists},
+		{"no such function", mpreg.Unavailable, []string{"predict"}, lists},
+		{"a misspelt function", mpreg.Unavailable, []string{"Scales"}, `did you mean "scale"? ` + lists},
+		{"a misspelt function that every node has", mpreg.Unavailable, []string{"ehco"}, `did you mean "echo"? ` + lists},
+		{"no such loc", mpreg.Unavailable, []string{"where", "--loc", "tpu"}, lists},
 		{"wrong type", mpreg.InvalidArgument, []string{"scale", "x"}, describes},
 		{"unknown keyword", mpreg.InvalidArgument, []string{"scale", "1", "--kw", "speed=1"}, describes},
 	} {

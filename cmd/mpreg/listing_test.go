@@ -114,8 +114,8 @@ func TestNode(t *testing.T) {
 	}
 	hint := "mpreg peers --url " + first + " lists the nodes and their functions"
 	failed := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "call", "--url", first, "--node", "third", "-o", "json", "echo", "1"))
-	if failed.Error.Name != "not_found" || failed.Error.Hint != hint {
-		t.Errorf("a call on a node that is not known: %+v, want not_found and the hint %q", failed, hint)
+	if failed.Error.Name != "unavailable" || failed.Error.Hint != hint {
+		t.Errorf("a call on a node that is not known: %+v, want unavailable and the hint %q", failed, hint)
 	}
 	for _, stop := range []func(...string) (int, string){stopSecond, stopFirst} {
 		if status, log := stop(); status != exitOK {

@@ -52,7 +52,7 @@ func TestRunFanOut(t *testing.T) {
 	got := execute(t.Context(), partialRequest, "run", "-", "--url", url)
 	lines := strings.Split(got.err, "\n")
 	if got.status != exitOK || strings.Join(strings.Fields(got.out), "") != `{"n":[7,0]}` || len(lines) != 3 ||
-		!strings.HasPrefix(lines[0], `mpreg: incomplete result: not_found: no node provides function "size" with a loc matching "spare=*"`) ||
+		!strings.HasPrefix(lines[0], `mpreg: incomplete result: unavailable: no node provides function "size" with a loc matching "spare=*"`) ||
 		!strings.HasPrefix(lines[1], `mpreg: optional command failed, using its fallback: failed: disk error (command "n[shard=b]"`) {
 		t.Errorf("got %+v", got)
 	}
@@ -69,7 +69,7 @@ func TestCallEach(t *testing.T) {
 		status   int
 		out, err string
 	}{
-		{"x --each shard=*", exitOK, `["x@shard=a","x@shard=b"]`, ""},
+		{"x --each shard=*", exitOK, `["x@shard=a","x@shard=b"]`, "tag called 2 shards: shard=a shard=b"},
 		{"x --each shard=b --each shard=a", exitOK, `["x@shard=b","x@shard=a"]`, ""},
 		{"x --each shard=* --stream", exitUsage, "", "--each cannot be combined with --stream"},
 		{"x --each=", exitUsage, "", "--each must not be empty"},
@@ -114,9 +114,12 @@ func TestEachReportsLostShard(t *testing.T) {
 	url := startNode(t, fanOutFunctions)
 	loseShard(t, url, "size", "shard=a2")
 
-	got := execute(t.Context(), "", "call", "size", "--each", "shard=a*", "--url", url, "-o", "json")
-	if got.status != exitOK || got.out != "[7]\n" || !strings.Contains(got.err, "incomplete result") || !strings.Contains(got.err, "shard=a2") {
-		t.Errorf("got %+v, want status %v, out %q, the text %q and the text %q", got, exitOK, "[7]\n", "incomplete result", "shard=a2")
+	for _, args := range [][]string{{"call", "size", "--each", "shard=a*"}, {"run", "-"}} {
+		const file = `{"refs":"strict","cmds":[{"name":"n","fun":"size","at_each":["shard=a*"]}]}`
+		got := execute(t.Context(), file, append(args, "--url", url, "-o", "json")...)
+		if got.status != exitNotExecuted || got.out != "" || !strings.Contains(got.err, "shard=a2") {
+			t.Errorf("%s: got %+v, want status %v and an error that names shard=a2", args[0], got, exitNotExecuted)
+		}
 	}
 
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http"+url[len("ws"):]+"/call/size?each=shard=a*", nil)
@@ -129,9 +132,8 @@ func TestEachReportsLostShard(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	const want = `{"count":1,"commands":{"size":["shard=a2"]}}`
-	if header := response.Header.Get("Mpreg-Left-Out"); response.StatusCode != http.StatusOK || header != want {
-		t.Errorf("got status %d and the header %s, want %s", response.StatusCode, header, want)
+	if response.StatusCode != http.StatusBadRequest {
+		t.Errorf("got status %d for a pattern without a number of shards, want 400", response.StatusCode)
 	}
 }
 
@@ -229,7 +231,7 @@ func TestRunFanOutFails(t *testing.T) {
 		status        int
 		command, hint string
 	}{
-		{"no shard matches", `{"name":"n","fun":"size","at_each":["spare=*"]}`, exitNotExecuted, "n", "lists the available"},
+		{"no shard matches", `{"name":"n","fun":"size","at_each":["spare=*"]}`, exitNotExecuted, "n", "mpreg peers"},
 		{"too few shards", `{"name":"n","fun":"size","at_each":["shard=*"],"require_shards":3}`, exitNotExecuted, "n", "mpreg peers"},
 		{"too few shards, beside another command", `{"name":"l","fun":"zeros","args":[1]},{"name":"n","fun":"size","at_each":["shard=*"],"require_shards":3}`, exitFailed, "n", "mpreg peers"},
 		{"one shard is unknown", `{"name":"n","fun":"size","at_each":["shard=a","spare"]}`, exitFailed, "n[spare]", ""},

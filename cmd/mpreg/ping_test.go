@@ -53,7 +53,7 @@ func TestPing(t *testing.T) {
 func TestPingRejected(t *testing.T) {
 	url := startNode(t, nil)
 	missing := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "ping", "--url", url, "-o", "json", "node-2"))
-	if missing.Error.Code != int(mpreg.NotFound) {
+	if missing.Error.Code != int(mpreg.Unavailable) {
 		t.Errorf("a node that does not exist: %+v", missing)
 	}
 	for want, args := range map[string][]string{

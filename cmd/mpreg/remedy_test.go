@@ -164,7 +164,7 @@ func TestFailureDetails(t *testing.T) {
 	}))
 	expect(t, exitFailed, "  cause     middle on node node-1: division by zero\n            div on node node-1: division by zero\n", "call", "outer")
 	expect(t, exitFailed, `"cause":{"code":`, "call", "outer", "-o", "json")
-	expect(t, exitNotExecuted, "  executed      no\n  closest_offer [\"cpu\"]\n  missing_locs  [\"gpu\"]\n  hint          mpreg", "call", "div", "--loc", "gpu")
+	expect(t, exitNotExecuted, "  executed      no\n  closest_offer [\"cpu\"]\n  missing_locs  [\"gpu\"]\n  no_provider   true\n  hint          mpreg", "call", "div", "--loc", "gpu")
 	for want, cause := range map[string]any{
 		`{"disk":1}`:         map[string]any{"disk": 1},
 		`f: full {"disk":1}`: map[string]any{"message": "full", "details": map[string]any{"function": "f", "disk": 1}},

@@ -80,9 +80,9 @@ func TestRunFails(t *testing.T) {
 		{"an unknown result", `{"return":["b"],"cmds":[{"name":"a","fun":"echo","args":[1]}]}`, "invalid_request", exitUsage},
 		{"an unknown reference", `{"refs":"explicit","cmds":[{"name":"a","fun":"echo","args":[1],"refs":{"/args/0":["b"]}}]}`, "invalid_request", exitUsage},
 		{"a command fails", `{"cmds":[{"name":"a","fun":"fail"},{"name":"b","fun":"echo","args":["a"]}]}`, "failed", exitFailed},
-		{"the only command is refused", `{"cmds":[{"name":"a","fun":"nope"}]}`, "not_found", exitNotExecuted},
-		{"all others wait for the refused one", `{"cmds":[{"name":"b","fun":"echo","args":["a"]},{"name":"a","fun":"nope"}]}`, "not_found", exitNotExecuted},
-		{"another does not wait", `{"cmds":[{"name":"b","fun":"echo","args":["c"]},{"name":"a","fun":"nope"}]}`, "not_found", exitFailed},
+		{"the only command is refused", `{"cmds":[{"name":"a","fun":"nope"}]}`, "unavailable", exitNotExecuted},
+		{"all others wait for the refused one", `{"cmds":[{"name":"b","fun":"echo","args":["a"]},{"name":"a","fun":"nope"}]}`, "unavailable", exitNotExecuted},
+		{"another does not wait", `{"cmds":[{"name":"b","fun":"echo","args":["c"]},{"name":"a","fun":"nope"}]}`, "unavailable", exitFailed},
 		{"a command is refused after another has run", `{"cmds":[{"name":"a","fun":"echo","args":[[]]},{"name":"b","fun":"scale","args":["a"]}]}`, "invalid_argument", exitFailed},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestParseRequestErrorPosition(t *testing.T) {
 		{"a longer name", `{"cmds":[{"name":"a","function":"echo","loc":["x"]}]}`,
 			`field "cmds[0].fun" is missing or empty; found unknown field "cmds[0].function": did you mean "fun"?`},
 		{"a misspelled field in strict mode", `{"refs":"strict","cmds":[{"name":"a","fun":"echo","foreach":["/args/0"]}]}`,
-			`unknown command field "foreach": "refs":"strict" rejects unknown fields; did you mean "for_each"?`},
+			`unknown command field "foreach": did you mean "for_each"?`},
 		{"a longer name of the list", `{"commands":[{"name":"a","fun":"echo"}]}`,
 			`field "cmds" is missing or empty; found unknown field "commands": did you mean "cmds"?`},
 	} {

@@ -70,7 +70,7 @@ func TestSecretsAreRedacted(t *testing.T) {
 			t.Errorf("%s is in what the node shows: %s", what, shown.String())
 		}
 	}
-	if !strings.Contains(log, "credentials rejected") || !strings.Contains(shown.String(), "ann") && !strings.Contains(shown.String(), "not_found") {
+	if !strings.Contains(log, "credentials rejected") || !strings.Contains(shown.String(), "ann") && !strings.Contains(shown.String(), "unavailable") {
 		t.Errorf("the log has %s\nand the node shows %s", log, shown.String())
 	}
 }

@@ -82,8 +82,8 @@ func TestServeFlagsOverrideEnvironment(t *testing.T) {
 		t.Errorf("a call with the flag's locs: %+v", got)
 	}
 	refused := parseFailure(t, exitNotExecuted, execute(t.Context(), "", "call", "--url", nodeURL, "-o", "json", "--loc", "disk", "echo", "1"))
-	if refused.Error.Name != "not_found" {
-		t.Errorf("a call with the environment's loc ended with %+v, want not_found", refused)
+	if refused.Error.Name != "unavailable" {
+		t.Errorf("a call with the environment's loc ended with %+v, want unavailable", refused)
 	}
 	if status, log := stop(); status != exitOK || log != "" {
 		t.Errorf("status %d, log %q; want %d and, at level error, none", status, log, exitOK)

@@ -267,7 +267,7 @@ func TestKilledProcess(t *testing.T) {
 
 	third.kill()
 	testkit.Eventually(t, "the killed one is gone", func() bool { return slices.Equal(alive(), []string{"first", "second"}) })
-	testkit.Eventually(t, "no node offers its resource", func() bool { return errors.Is(echo(), mpreg.NotFound) })
+	testkit.Eventually(t, "no node offers its resource", func() bool { return errors.Is(echo(), mpreg.Unavailable) })
 
 	// No peer has its URL in the configuration, so it has to dial them.
 	start(t, binary, "--port="+port, "--name=third", "--resources=rows", peers)

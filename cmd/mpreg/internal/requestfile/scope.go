@@ -85,5 +85,9 @@ func (s *scope) equivalent(members []member) bool {
 		return false
 	}
 	variant, err := s.parse(members)
-	return err == nil && reflect.DeepEqual(actual, variant)
+	if err != nil {
+		return false
+	}
+	actual.Ignored, variant.Ignored = nil, nil
+	return reflect.DeepEqual(actual, variant)
 }
