@@ -43,3 +43,24 @@ func TestWideFanOut(t *testing.T) {
 	b.eval("(" + widest + ")")
 	b.sees("#console .waterfall tfoot", "Showing 200 of 250000")
 }
+
+func TestConsoleRoutesByResult(t *testing.T) {
+	b := openBrowser(t)
+	s := nodetest.NewServer(t, mpreg.Config{})
+	for _, name := range []string{"north", "south"} {
+		testkit.Must(t, s.Register("reserve", func() string { return "reserved in the " + name }, "warehouse="+name))
+	}
+	page.Add(s)
+	nodetest.Run(t, s)
+	b.open(home(s) + "#run")
+	b.sees("#console", "Run a request")
+	b.enter("#console textarea", `{"cmds":[{"name":"r","fun":"reserve","loc":["warehouse=north"]}]}`)
+	b.push("Run")
+	b.sees("#console", `did you mean "locs"?`)
+
+	b.enter("#console textarea", `{"refs":"strict","cmds":[{"name":"best","fun":"echo","args":["south"]},
+		{"name":"r","fun":"reserve","refs":{"/at/warehouse":["best"]}}]}`)
+	b.push("Run")
+	b.sees("#console", "reserved in the south")
+	b.sees("#console .waterfall tbody tr:last-child", "warehouse from best")
+}

@@ -56,7 +56,7 @@ func TestProblems(t *testing.T) {
 			b.script(defineError + `const junk = ["j1", "j2", "j3", "j4", "j5"];
 				start("a", [{name: "pay", locs: [], took: took(20), failed: 16, errors: 16},
 					...["", ...junk].map((name) => ({name, locs: [], errors: 2, unroutable: 2}))], {
-					errors: [...junk.map((name, i) => error(name, 1001, name, "a", 5 - i)),
+					errors: [...junk.map((name, i) => error(name, i % 2 ? 1001 : 1012, name, "a", 5 - i)),
 						error("pay", 1003, "first", "a", 9), error("pay", 1003, "second", "a", 8), error("pay", 1003, "repeated", "a", 10, 7)]});`)
 			b.await(`[...document.querySelectorAll("#problems a")].map((e) => e.textContent).join("; ")`, "pay fails on a; Calls to unknown functions")
 			b.await(problem("unknown", "p"), "6.0 calls/s fail. No node has registered j1, j2, j3 and 2 more.")

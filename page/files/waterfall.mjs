@@ -15,9 +15,19 @@ function notable(rows) {
   return [...new Set([...[...first.values()].slice(0, mostRows / 2), ...ranked.slice(0, mostRows)])].slice(0, mostRows);
 }
 
+/**
+ * Says what a command waits for besides its arguments.
+ * @param {{after?: unknown, refs?: Record<string, unknown[]>} | null} command
+ */
+function awaited(command) {
+  const order = Array.isArray(command?.after) && command.after.length > 0 ? [`after ${command.after.join(", ")}`] : [];
+  const locs = Object.entries(command?.refs ?? {}).filter(([pointer]) => /^\/at(\/|$)/.test(pointer));
+  return [...order, ...locs.map(([pointer, ref]) => `${pointer.slice("/at/".length) || "loc"} from ${ref?.[0]}`)].join("; ");
+}
+
 /** Returns a table of the commands that these events are about: where each ran, when, and what became of it. */
 export function waterfall(events, members, cmds = []) {
-  const after = new Map(cmds.filter((c) => Array.isArray(c?.after) && c.after.length > 0).map((c) => [c.name, c.after]));
+  const after = new Map(cmds.map((c) => [c?.name, awaited(c)]));
   const names = new Map(members.map((m) => [m.id, m.name]));
   const ended = events.filter((e) => e.what !== "started").map((e) => ({ ...e, start: Math.max(e.t_ms - (e.duration_ms ?? 0), 0) }));
   const over = new Set(ended.map((e) => e.name));
@@ -37,7 +47,7 @@ export function waterfall(events, members, cmds = []) {
     const width = Math.max(length, end / 100); // what is seen
     const earlier = after.get(e.name) ?? after.get(e.name?.split("[")[0]);
     const percent = (x) => `${(100 * x) / end}%`;
-    return el("tr", { class: e === slowest && all > 1 ? "slowest" : e.code === codes.canceled ? "started" : e.what }, el("td", { class: "name" }, e.name || e.fun, e.fun && e.name && e.fun !== e.name ? el("small", {}, e.fun) : null, earlier ? el("small", {}, `after ${earlier.join(", ")}`) : null), el("td", {}, names.get(e.node) ?? e.node ?? "none"),
+    return el("tr", { class: e === slowest && all > 1 ? "slowest" : e.code === codes.canceled ? "started" : e.what }, el("td", { class: "name" }, e.name || e.fun, e.fun && e.name && e.fun !== e.name ? el("small", {}, e.fun) : null, earlier ? el("small", {}, earlier) : null), el("td", {}, names.get(e.node) ?? e.node ?? "none"),
       el("td", {}, el("svg", { "aria-hidden": "true" }, el("rect", { x: percent(Math.min(e.start, end - width)), width: percent(width), height: 12, rx: 1.5 }))),
       el("td", { class: "number wide" }, time(e.start)),
       el("td", { class: "number" }, e.what === "started" ? "canceled" : time(length)),
