@@ -43,7 +43,7 @@ func newMergeCluster(t *testing.T) *mergeCluster {
 			c.tallies.Add(1)
 			shard := mpreg.InfoFromContext(ctx).Shard
 			return tally{int(shard[2] - '0'), shard, strings.Repeat("p", padding)}
-		}, mpreg.Idempotent()), "s=0", "s=1", "s=2", fmt.Sprint("node=", node))
+		}, mpreg.Idempotent()), "s=0", "s=1", "s=2", fmt.Sprint("node-", node))
 	}
 	c.Node(3).Server().MustRegister("slice", func(parts []any) string {
 		c.merges.Add(1)
@@ -92,7 +92,7 @@ func eachRoute(t *testing.T, test func(t *testing.T, c *mergeCluster, function s
 }
 
 const (
-	allShards   = `"at_each":["s=*"]`
+	allShards   = `"at_each":["s=*"],"require_shards":1`
 	takesShards = `"item_paths":{"/args/0":["shard"]}`
 	takesCounts = `"item_paths":{"/args/0":["count"]}`
 	orZero      = `,"defaults":{"/args/0":{"value":0,"depth":1}}`
@@ -148,7 +148,7 @@ func TestPartsOutliveTheirNode(t *testing.T) {
 					c.Node(1).Kill()
 					return nil
 				})
-				fanOut := allShards + `,"prefer":["node=1"]},
+				fanOut := allShards + `,"prefer":["node-1"]},
 					{"name":"first","fun":"slice","args":[null],"refs":{"/args/0":["all"]},` + takesShards + `},
 					{"name":"end","fun":"end","after":["first"]`
 				got, err := c.merge(t, codec.JSON{}, function, padding, fanOut, takesCounts+orZero+`,"after":["end"]`)
@@ -174,7 +174,7 @@ func TestPartsNeedWholeFanOut(t *testing.T) {
 			"no reference":    `"item_paths":{"/args/0":["count"]}`,
 		} {
 			r, err := mpreg.ParseRequest([]byte(`{"refs":"strict","cmds":[{"name":"one","fun":"tally","args":[0]},
-				{"name":"all","fun":"tally","args":[0],"at_each":["s=*"]},{"name":"merge","fun":"slice","args":[null],` + members + `}]}`))
+				{"name":"all","fun":"tally","args":[0],"at_each":["s=*"],"require_shards":1},{"name":"merge","fun":"slice","args":[null],` + members + `}]}`))
 			testkit.Must(t, err)
 			client := c.Node(0).Client()
 			_, err = client.Do(t.Context(), r)

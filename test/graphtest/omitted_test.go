@@ -68,8 +68,12 @@ func TestOmittedFields(t *testing.T) {
 		{"has no value", priceOf(0, "cards", 0)},
 		{"[]", func(r request) command { return price.Add(r, load.Add(r, 0).Field("cards").Each()) }},
 		{"[95,100]", func(r request) command { return price.Add(r, load.Add(r, 0).Field("children").Each().Field("credit")) }},
-		{"[100,100]", func(r request) command { return price.Add(r, load.Add(r, 0).AtEach("*").Each().Field("credit")) }},
-		{"100", func(r request) command { return price.Add(r, load.Add(r, 0).AtEach("*").Field(1, "credit")) }},
+		{"[100,100]", func(r request) command {
+			return price.Add(r, load.Add(r, 0).AtEach("*").RequireShards(1).Each().Field("credit"))
+		}},
+		{"100", func(r request) command {
+			return price.Add(r, load.Add(r, 0).AtEach("*").RequireShards(2).Field(1, "credit"))
+		}},
 		{"[95,100]", func(r request) command {
 			return price.Add(r, load.Add(r, 5).AtEach("a", "c").Optional(0, account{}).Each().Field("credit"))
 		}},

@@ -25,6 +25,8 @@ const (
 
 	injected mpreg.Code = 2001
 
+	vault = "vault" // a resource of one node
+
 	// An ordinary call takes a few milliseconds of fake time, so only a slow one times out.
 	optionalTimeout = 200 * time.Millisecond
 	slowCall        = 300 * time.Millisecond
@@ -42,6 +44,9 @@ type layout struct {
 	Calm  bool // no function fails or takes time, so nothing may override a key or a preference
 	Dead  bool // an extra node dies before the first request
 	Crash bool // an extra node, whose functions all have replicas, dies during some requests
+
+	Keyed   bool // registrations have different values for a key
+	Guarded bool // the nodes deny each call that names the vault
 }
 
 // A provider is one registration of a function.
@@ -53,9 +58,11 @@ type provider struct {
 
 func nodeName(i int) string { return "node-" + strconv.Itoa(i) }
 
-func zoneOf(node int) string { return "zone=" + strconv.Itoa(node%liveNodes%2) }
+func resourcesOf(node int) []string {
+	return [liveNodes][]string{{"zone=0"}, {"zone=1"}, {"zone=0", vault}}[node%liveNodes]
+}
 
-func (p provider) allLocs() []string { return append(slices.Clone(p.Locs), zoneOf(p.Node)) }
+func (p provider) allLocs() []string { return slices.Concat(p.Locs, resourcesOf(p.Node)) }
 
 // providers returns the live or dead registrations of a function that have all of locs. If node is not
 // empty, only those on that node count.
@@ -121,7 +128,13 @@ func (b *behavior) result(function, shard string, args []any) any {
 			items[i] = fmt.Sprintf("%x.%d", sum, i)
 		}
 		padding := strings.Repeat("p", b.Padding>>(sum%4/3*4)) // a quarter are small, so lists are mixed
-		v = map[string]any{"sum": sum, "key": "k" + strconv.Itoa(sum%4), "items": items, "padding": padding}
+		places := make([]any, 1+sum%2)
+		for i := range places {
+			n := digest(sum, i)
+			locs := append(slices.Clone(shardLocs), vault, vault, "s*") // the last is no pattern here, so nobody provides it
+			places[i] = map[string]any{"loc": locs[n%len(locs)], "t": "ab"[n%2 : n%2+1], "zone": n % 2}
+		}
+		v = map[string]any{"sum": sum, "key": "k" + strconv.Itoa(sum%4), "items": items, "padding": padding, "places": places}
 	}
 	if _, isList := v.([]any); function == "stream" && !isList {
 		return []any{v}
@@ -159,10 +172,14 @@ func newRig(t *testing.T, l *layout) *rig {
 	r.cluster = mpregtest.NewCluster(t, nodes, mpregtest.Setup(r.register), mpregtest.Latency(l.Latency),
 		mpregtest.Config(func(i int, cfg *mpreg.Config) {
 			cfg.KeepBytes, cfg.MaxMessageBytes, cfg.MaxParallel = l.Config.KeepBytes, l.Config.MaxMessageBytes, l.Config.MaxParallel
-			cfg.Resources = []string{zoneOf(i)}
+			cfg.Resources = resourcesOf(i)
 		}),
 		mpregtest.ServerOptions(func(int) []mpreg.ServerOption {
-			return []mpreg.ServerOption{mpreg.WithCodec(l.Codec), mpreg.WithLogger(testkit.Quiet)}
+			options := []mpreg.ServerOption{mpreg.WithCodec(l.Codec), mpreg.WithLogger(testkit.Quiet)}
+			if l.Guarded {
+				options = append(options, mpreg.WithAuthorizer(guardVault))
+			}
+			return options
 		}))
 	if l.Dead {
 		r.cluster.Node(liveNodes).Kill()
@@ -173,6 +190,13 @@ func newRig(t *testing.T, l *layout) *rig {
 	}
 	testkit.Must(t, r.client.Ready(t.Context()))
 	return r
+}
+
+func guardVault(_ context.Context, inv *mpreg.Invocation) error {
+	if slices.Contains(inv.Locs, vault) {
+		return mpreg.Errorf(mpreg.PermissionDenied, "the vault is closed")
+	}
+	return nil
 }
 
 func (r *rig) register(node int, s *mpreg.Server) error {
@@ -343,6 +367,9 @@ func (g *graph) build() *mpreg.Request {
 			c.Put("/args/1/put", source(s.Put))
 		} else if s.Put != nil {
 			c.Put("put", source(s.Put))
+		}
+		if s.AtResult != nil {
+			c.AtResult(s.AtKey, source(s.AtResult))
 		}
 		s.applyOptions(c)
 		for _, i := range s.After {

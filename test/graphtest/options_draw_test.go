@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/mpreg/mpreg/codec"
@@ -15,7 +16,7 @@ const smallMessages = 16 << 10
 
 var (
 	functions = []string{"plain", "idempotent", "stream"}
-	shardLocs = []string{"s=0", "s=1", "s=2", "s=3", "s=10", "t=a", "t=b"}
+	shardLocs = []string{"s:0", "s:1", "s:2", "s:3", "s:10", "t=a", "t=b"}
 )
 
 // A generator draws layouts and graphs. The same seed gives the same ones.
@@ -37,7 +38,7 @@ func newGenerator(seed uint64) *generator {
 	l := &layout{
 		Codec:   []codec.Codec{codec.JSON{}, codec.CBOR{}, reversed{}}[seed%3],
 		Latency: pick(g, 0, time.Millisecond), Entry: g.IntN(liveNodes), InProcess: g.chance(30),
-		Calm: seed%7 < 2, Dead: seed%7 == 2, Crash: seed%7 == 3,
+		Calm: seed%7 < 2, Dead: seed%7 == 2, Crash: seed%7 == 3, Keyed: seed%2 == 1, Guarded: seed%5 < 2,
 	}
 	if l.Calm {
 		l.Latency = 0
@@ -45,6 +46,7 @@ func newGenerator(seed uint64) *generator {
 	l.Config.KeepBytes = pick[int64](g, -1, 0, 1, 30, 150, 150, 2000)
 	l.Config.MaxMessageBytes = pick[int64](g, 0, smallMessages)
 	l.Config.MaxParallel = pick(g, 0, 1, 2, 3, 5)
+	g.layout = l
 	for node := range liveNodes + 1 {
 		for _, function := range functions {
 			if node < liveNodes || l.Dead {
@@ -57,13 +59,14 @@ func newGenerator(seed uint64) *generator {
 			l.Providers = append(l.Providers, provider{liveNodes, p.Function, p.Locs})
 		}
 	}
-	g.layout = l
 	return g
 }
 
 func (g *generator) providers(node int, function string) (list []provider) {
 	for range pick(g, 0, 1, 1, 1, 2) {
-		locs := slices.DeleteFunc(append(slices.Clone(shardLocs), "gpu"), func(string) bool { return g.chance(65) })
+		locs := slices.DeleteFunc(append(slices.Clone(shardLocs), "gpu"), func(loc string) bool {
+			return g.chance(65) || loc == "t=b" && !g.layout.Keyed // with one value, a key tells no shards apart
+		})
 		if len(list) == 0 || !slices.Equal(list[0].Locs, locs) {
 			list = append(list, provider{node, function, locs})
 		}
@@ -135,6 +138,10 @@ func (g *generator) step(name string, m *model) *step {
 	if g.chance(25) || g.mistake(30) {
 		s.Optional = &optional{Timeout: g.chance(50) && !g.layout.Crash, Fallback: g.literal(2)}
 	}
+	hasPattern := slices.ContainsFunc(s.AtEach, func(loc string) bool { return strings.HasSuffix(loc, "*") })
+	if hasPattern && s.RequireShards == 0 && s.Optional == nil {
+		s.RequireShards = 1
+	}
 	s.Behavior = behavior{
 		Kind: pick(g, "constant", "echo", "record", "record", "record"), Constant: g.literal(2),
 		Padding: pick(g, 0, 0, 200, 1200), Items: pick(g, 0, 1, 2, 3, 5, 24), Salt: g.IntN(1000),
@@ -149,7 +156,7 @@ func (g *generator) step(name string, m *model) *step {
 }
 
 func (g *generator) drawShards(s *step, m *model) {
-	provided := m.matching(s, "", false)
+	provided := m.matching(s, nil, "", false)
 	for range pick(g, 1, 1, 2, 3) {
 		switch {
 		case g.mistake(20) || provided == nil:
@@ -210,11 +217,7 @@ func (g *generator) drawRouting(s *step, m *model, each *ref) {
 	if g.chance(25) {
 		s.Prefer = []string{pick(g, "zone=0", "zone=1", "gpu", "nowhere", pick(g, shardLocs...))}
 	}
-	isKey := func(v any) bool {
-		_, isInt := v.(int)
-		text, _ := v.(string)
-		return isInt || text != ""
-	}
+	g.drawLoc(s, m, each)
 	switch g.IntN(10) {
 	case 0:
 		s.Key = pick[any](g, "k0", "k1", "k2", 1, "1")
@@ -235,8 +238,40 @@ func (g *generator) drawRouting(s *step, m *model, each *ref) {
 	}
 }
 
+// drawLoc sometimes takes a loc from a record's place, from each of its places, or from any other part of a result.
+func (g *generator) drawLoc(s *step, m *model, each *ref) {
+	if len(m.steps) == 0 || g.chance(70) {
+		return
+	}
+	field := pick(g, "loc", "loc", "t", "zone")
+	if field != "loc" {
+		s.AtKey = field
+	}
+	r := &ref{From: g.IntN(len(m.steps)), Path: []string{"places", "0", field}}
+	switch {
+	case g.mistake(10):
+		r = g.ref(m, isKey)
+	case each != nil && g.chance(70):
+		r = &ref{From: each.From, Path: each.Path, Each: true, Item: []string{field}}
+	case m.Steps[r.From].fansOut():
+		r.Path = slices.Insert(r.Path, 0, "0")
+	}
+	if s.AtResult = r; r == nil {
+		return
+	}
+	loc, ok := m.locOf(s, 0)
+	if !g.mistake(30) && (!ok || m.providers(s.Function, m.Node, append(slices.Clone(s.At), loc), false) == nil) {
+		s.AtResult = nil
+	}
+}
+
 // list draws a reference to each element of a list. It returns nil if it finds none.
 func (g *generator) list(m *model) *ref {
+	if from := g.IntN(len(m.steps) + 1); from < len(m.steps) && g.chance(30) {
+		if _, ok := walk(m.steps[from].value, []string{"places"}); ok {
+			return &ref{From: from, Path: []string{"places"}, Each: true}
+		}
+	}
 	r := g.ref(m, func(v any) bool {
 		items, isList := v.([]any)
 		return len(items) > 0 || (isList || v == nil) && g.chance(20)
@@ -356,6 +391,9 @@ func (m *model) fits() bool {
 			return false
 		}
 		for _, c := range e.calls {
+			if c.contested && m.Steps[i].Prefer != nil { // load would decide whether it is refused
+				return false
+			}
 			if len(canonical(c.value)) > limit/4 || wide == 0 && len(canonical(c.args)) > limit/2 {
 				return false
 			}
@@ -367,10 +405,10 @@ func (m *model) fits() bool {
 // staysInParts reports whether the result of step i is a list that no message has to carry.
 func (m *model) staysInParts(i int) bool {
 	_, custom := m.Codec.(reversed)
-	isKey := func(s *step) bool {
+	readsWhole := func(s *step) bool {
 		key, _ := s.Key.(*ref)
 		list := s.list()
-		return key != nil && key.From == i || list != nil && list.From == i && list.Path != nil
+		return key != nil && key.From == i || s.AtResult != nil && s.AtResult.From == i || list != nil && list.From == i && list.Path != nil
 	}
-	return m.Steps[i].fansOut() && !custom && m.Config.KeepBytes >= 0 && !slices.ContainsFunc(m.Steps, isKey)
+	return m.Steps[i].fansOut() && !custom && m.Config.KeepBytes >= 0 && !slices.ContainsFunc(m.Steps, readsWhole)
 }

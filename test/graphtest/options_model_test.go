@@ -1,6 +1,7 @@
 package graphtest
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -28,6 +29,8 @@ type step struct {
 	Kwargs         map[string]any // likewise
 	Put            *ref           // into the keyword "put", or into a field of Args[1] if that is an object
 	At, Prefer     []string
+	AtKey          string // of the loc from AtResult, or empty
+	AtResult       *ref
 	AtEach         []string
 	RequireShards  int
 	Key            any // nil, a string, an int or a *ref
@@ -61,7 +64,7 @@ func (s *step) refs() (list []*ref) {
 		}
 		return nil, ok
 	}
-	replace([]any{s.Args[0], s.Args[1], s.Kwargs, s.Put, s.Key}, nil, note)
+	replace([]any{s.Args[0], s.Args[1], s.Kwargs, s.Put, s.Key, s.AtResult}, nil, note)
 	return list
 }
 
@@ -90,13 +93,6 @@ func (g *graph) consumers(i int) (list []int) {
 // returns reports whether the response has the result of step i.
 func (g *graph) returns(i int) bool { return g.Steps[i].Returned || len(g.consumers(i)) == 0 }
 
-// mayFail reports whether step i is optional, explicitly or implicitly.
-func (g *graph) mayFail(i int) bool {
-	awaited := slices.ContainsFunc(g.Steps, func(s *step) bool { return slices.Contains(s.After, i) })
-	return g.Steps[i].Optional != nil ||
-		!awaited && !g.returns(i) && !slices.ContainsFunc(g.consumers(i), func(j int) bool { return !g.mayFail(j) })
-}
-
 // A failure is an expected error. It has several codes if timing decides among them.
 type failure struct {
 	name     string // of the command or element
@@ -113,8 +109,10 @@ func rejected(name string, codes ...mpreg.Code) *failure {
 // A call is a command, or an element of a fan-out.
 type call struct {
 	name, label, shard string
-	args               []any // both arguments and the keywords; nil if the function does not run
-	nodes              []int // where it may run
+	locs               []string // that it requires
+	contested          bool     // registrations that match differ in the value of a key
+	args               []any    // both arguments and the keywords; nil if the function does not run
+	nodes              []int    // where it may run
 	key                string
 	value              any
 	failure            *failure
@@ -124,7 +122,6 @@ type state int
 
 const (
 	succeeded state = iota // possibly with fallbacks
-	omitted                // it failed, but is implicitly optional
 	fatal                  // it fails the request
 	skipped                // an input is fatal or skipped
 )
@@ -135,10 +132,11 @@ type evaluation struct {
 	value    any
 	level    int
 	calls    []*call
-	expanded bool // it is a fan-out whose elements were determined
+	expanded bool     // it is a fan-out whose elements were determined
+	at       []string // the locs that all its calls require
 	shards   []string
 
-	failures []*failure // if it is omitted or fatal, exactly one of these is reported
+	failures []*failure // if it is fatal, exactly one of these is reported
 	leftOut  []*failure // all of these are reported
 
 	fallback  bool            // the value is a fallback
@@ -168,14 +166,6 @@ func (e *evaluation) parts(path []string) (any, bool) {
 		parts = append(parts, part)
 	}
 	return parts, true
-}
-
-// codes returns the codes that the consumers of an omitted step may fail with.
-func (e *evaluation) codes() (codes []mpreg.Code) {
-	for _, f := range e.failures {
-		codes = append(codes, f.codes...)
-	}
-	return codes
 }
 
 // A model evaluates one graph on one layout.
@@ -212,13 +202,14 @@ func (m *model) evaluateStep(i int) *evaluation {
 	if s.AtEach != nil {
 		e.level++
 	}
+	e.at = s.At
 	switch {
 	case e.state == skipped:
 	case s.fansOut():
 		m.evaluateFanOut(i, e)
 	default:
 		c := &call{name: s.Name}
-		m.evaluateCall(s, c, 0)
+		m.evaluateCall(s, e, c, 0)
 		e.calls, e.value = []*call{c}, c.value
 		if c.failure != nil && s.Optional != nil {
 			e.value, e.fallback, e.leftOut = s.Optional.Fallback, true, []*failure{c.failure}
@@ -226,10 +217,8 @@ func (m *model) evaluateStep(i int) *evaluation {
 			e.failures = []*failure{c.failure}
 		}
 	}
-	if e.failures != nil && e.state == succeeded {
-		if e.state = fatal; m.mayFail(i) {
-			e.state = omitted
-		}
+	if e.failures != nil {
+		e.state = fatal
 	}
 	return e
 }
@@ -238,6 +227,13 @@ func (m *model) evaluateFanOut(i int, e *evaluation) {
 	s, expand := m.Steps[i], m.expandList
 	if s.AtEach != nil {
 		expand = m.expandShards
+	}
+	if s.AtResult != nil && !s.AtResult.Each {
+		if loc, ok := m.locOf(s, 0); ok {
+			e.at = append(slices.Clone(s.At), loc)
+		} else {
+			expand = func(*step, *evaluation) *failure { return rejected(s.Name, mpreg.InvalidArgument) }
+		}
 	}
 	list := []any{}
 	if f := expand(s, e); f != nil && s.Optional != nil && e.state != fatal {
@@ -249,7 +245,7 @@ func (m *model) evaluateFanOut(i int, e *evaluation) {
 	}
 	for position, c := range e.calls {
 		c.name = s.Name + "[" + c.label + "]"
-		switch m.evaluateCall(s, c, position); {
+		switch m.evaluateCall(s, e, c, position); {
 		case c.failure == nil:
 			list = append(list, c.value)
 		case s.Optional != nil:
@@ -264,11 +260,7 @@ func (m *model) evaluateFanOut(i int, e *evaluation) {
 }
 
 func (m *model) expandList(s *step, e *evaluation) *failure {
-	from := m.steps[s.list().From]
-	if from.state == omitted {
-		return rejected(s.Name, from.codes()...)
-	}
-	v, ok := from.part(s.list().Path)
+	v, ok := m.steps[s.list().From].part(s.list().Path)
 	items, isList := v.([]any)
 	if !ok || v != nil && !isList {
 		return rejected(s.Name, mpreg.InvalidArgument)
@@ -284,31 +276,24 @@ func (m *model) expandShards(s *step, e *evaluation) *failure {
 	for _, loc := range s.AtEach {
 		matches := []string{loc}
 		if prefix, ok := strings.CutSuffix(loc, "*"); ok {
-			if matches = m.matching(s, prefix, false); len(matches) == 0 {
+			if matches = m.matching(s, e.at, prefix, false); len(matches) == 0 {
 				unmatched = append(unmatched, loc)
 			}
-			lost = append(lost, m.matching(s, prefix, true)...)
-		} else if s.RequireShards > 0 && !slices.Contains(m.matching(s, loc, false), loc) {
+			lost = append(lost, m.matching(s, e.at, prefix, true)...)
+		} else if s.RequireShards > 0 && !slices.Contains(m.matching(s, e.at, loc, false), loc) {
 			unmatched = append(unmatched, loc)
 		}
 		shards = append(shards, matches...)
 	}
 	shards, unmatched = distinct(shards), distinct(unmatched)
 	lost = slices.DeleteFunc(distinct(lost), func(loc string) bool { return slices.Contains(shards, loc) })
-	switch {
-	case s.RequireShards > 0 && (len(shards) < s.RequireShards || len(lost)+len(unmatched) > 0):
-		if s.Optional != nil {
-			e.state = fatal
-		}
+	if s.RequireShards > 0 && (len(shards) < s.RequireShards || len(lost)+len(unmatched) > 0) {
+		e.state = fatal // even if the command is optional
 		return rejected(s.Name, mpreg.Unavailable)
-	case len(unmatched) > 0 && s.Optional == nil:
-		return rejected(s.Name, mpreg.NotFound)
 	}
-	for code, locs := range map[mpreg.Code][]string{mpreg.NotFound: unmatched, mpreg.Unavailable: lost} {
-		for _, loc := range locs {
-			f := rejected(s.Name, code)
-			f.loc, e.leftOut = loc, append(e.leftOut, f)
-		}
+	for _, loc := range slices.Concat(unmatched, lost) {
+		f := rejected(s.Name, mpreg.Unavailable)
+		f.loc, e.leftOut = loc, append(e.leftOut, f)
 	}
 	for _, shard := range shards {
 		e.calls = append(e.calls, &call{label: shard, shard: shard})
@@ -317,9 +302,9 @@ func (m *model) expandShards(s *step, e *evaluation) *failure {
 	return nil
 }
 
-// matching returns the sorted locs with a prefix at which live or dead nodes provide the function of s.
-func (m *model) matching(s *step, prefix string, dead bool) (locs []string) {
-	for _, p := range m.providers(s.Function, m.Node, s.At, dead) {
+// matching returns the sorted locs with a prefix at which live or dead nodes provide the function of s with all of at.
+func (m *model) matching(s *step, at []string, prefix string, dead bool) (locs []string) {
+	for _, p := range m.providers(s.Function, m.Node, at, dead) {
 		locs = append(locs, slices.DeleteFunc(p.allLocs(), func(loc string) bool { return !strings.HasPrefix(loc, prefix) })...)
 	}
 	slices.Sort(locs)
@@ -335,34 +320,81 @@ func distinct(list []string) (out []string) {
 	return out
 }
 
-// locsOf returns the locs that a call requires.
-func locsOf(s *step, c *call) []string {
-	if c.shard == "" {
-		return s.At
+// locOf returns the loc that a call takes from a result. It returns false if the loc is invalid, even in a fallback.
+func (m *model) locOf(s *step, position int) (loc string, ok bool) {
+	v, _ := m.steps[s.AtResult.From].part(s.AtResult.pathAt(position))
+	if s.AtKey != "" {
+		loc = s.AtKey + "="
 	}
-	return append(slices.Clone(s.At), c.shard)
+	return loc + fmt.Sprint(v), isKey(v)
 }
 
-func (m *model) evaluateCall(s *step, c *call, position int) {
-	var codes []mpreg.Code
-	for _, r := range s.refs() {
-		if from := m.steps[r.From]; from.state == omitted {
-			codes = append(codes, from.codes()...)
+// isKey reports whether a value can be a routing key, or the value of a loc.
+func isKey(v any) bool {
+	_, isInt := v.(int)
+	text, _ := v.(string)
+	return isInt || text != ""
+}
+
+// route sets the nodes that may run a call, and returns the codes with which routing may refuse it.
+func (m *model) route(s *step, c *call) []mpreg.Code {
+	matches := m.providers(s.Function, m.Node, c.locs, false)
+	if matches == nil {
+		return []mpreg.Code{mpreg.Unavailable}
+	}
+	extra := func(p provider) (n int) {
+		return len(slices.DeleteFunc(slices.Clone(p.Locs), func(loc string) bool { return slices.Contains(c.locs, loc) }))
+	}
+	best := extra(slices.MinFunc(matches, func(a, b provider) int { return extra(a) - extra(b) }))
+	values := map[string]bool{}
+	for _, p := range matches {
+		if locs := keyed(p.Locs); locs != nil && keyed(c.locs) == nil {
+			values[fmt.Sprint(locs)] = true
 		}
 	}
-	var args []any
-	if codes == nil {
-		var argsOK, keyOK bool
-		args, argsOK = m.arguments(s, position)
-		if c.key, keyOK = m.keyOf(s, position); !argsOK || !keyOK {
-			codes = append(codes, mpreg.InvalidArgument)
-		}
-		for _, p := range m.providers(s.Function, m.Node, locsOf(s, c), false) {
+	c.contested = len(values) > 1
+	for _, p := range matches {
+		switch locs := keyed(p.Locs); {
+		case !c.contested || locs == nil:
 			c.nodes = append(c.nodes, p.Node)
+		case extra(p) == best:
+			return []mpreg.Code{mpreg.InvalidRequest}
 		}
-		if c.nodes == nil {
-			codes = append(codes, mpreg.NotFound)
+	}
+	if slices.Contains(c.locs, vault) && m.Guarded {
+		return []mpreg.Code{mpreg.PermissionDenied}
+	}
+	return nil
+}
+
+// keyed returns those locs that have the only key that registrations use.
+func keyed(locs []string) (found []string) {
+	for _, loc := range locs {
+		if strings.HasPrefix(loc, "t=") {
+			found = append(found, loc)
 		}
+	}
+	return found
+}
+
+func (m *model) evaluateCall(s *step, e *evaluation, c *call, position int) {
+	c.locs = slices.Clone(e.at)
+	if c.shard != "" {
+		c.locs = append(c.locs, c.shard)
+	}
+	locOK := true
+	if s.AtResult != nil && (s.AtResult.Each || !s.fansOut()) {
+		var loc string
+		loc, locOK = m.locOf(s, position)
+		c.locs = append(c.locs, loc)
+	}
+	codes := m.route(s, c)
+	args, argsOK := m.arguments(s, position)
+	var keyOK bool
+	if c.key, keyOK = m.keyOf(s, position); !locOK {
+		codes = []mpreg.Code{mpreg.InvalidArgument}
+	} else if !argsOK || !keyOK {
+		codes = append(codes, mpreg.InvalidArgument)
 	}
 	switch fate := s.Behavior.fate(c.name); {
 	case codes != nil:

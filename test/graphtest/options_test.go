@@ -33,6 +33,7 @@ const graphsPerSeed, chainsPerSeed = 12, 4
 func TestOptions(t *testing.T) {
 	testkit.Slow(t)
 	var ran, chained, merged int
+	located := map[mpreg.Code]int{} // the calls with a loc from a result, by their expected code
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -47,7 +48,7 @@ func TestOptions(t *testing.T) {
 					if n >= graphsPerSeed {
 						draw = g.chain
 					}
-					r.run(t, draw(strconv.Itoa(n)), crashAfter)
+					r.run(t, draw(strconv.Itoa(n)), crashAfter).countLocated(located)
 					chained += r.followers()
 					merged += r.merges()
 				}
@@ -60,6 +61,26 @@ func TestOptions(t *testing.T) {
 	}
 	if t.Logf("%d commands took a part of each result of a fan-out", merged); ran >= 21 && merged == 0 {
 		t.Error("no command took a part of each result of a fan-out")
+	}
+	t.Logf("calls with a loc from a result, by code: %v", located)
+	for _, code := range []mpreg.Code{0, mpreg.Unavailable, mpreg.PermissionDenied, mpreg.InvalidArgument} {
+		if ran >= 42 && located[code] == 0 {
+			t.Errorf("no call with a loc from a result had the code %d", code)
+		}
+	}
+}
+
+func (m *model) countLocated(counts map[mpreg.Code]int) {
+	for i, e := range m.steps {
+		for _, c := range e.calls {
+			switch {
+			case m.Steps[i].AtResult == nil:
+			case c.failure == nil:
+				counts[0]++
+			default:
+				counts[c.failure.codes[0]]++
+			}
+		}
 	}
 }
 
@@ -74,7 +95,7 @@ type trial struct {
 }
 
 // run sends a graph and checks the outcome. If crashAfter is not 0, the extra node is killed after that time.
-func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) {
+func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) *model {
 	t.Helper()
 	c := &trial{T: t, model: evaluate(r.layout, g), rig: r, crashed: crashAfter > 0, events: map[string][]mpreg.EventKind{}}
 	r.mu.Lock()
@@ -114,6 +135,7 @@ func (r *rig) run(t *testing.T, g *graph, crashAfter time.Duration) {
 		r.cluster.Node(liveNodes).Restart()
 		r.cluster.WaitConverged()
 	}
+	return c.model
 }
 
 // matches reports whether err is the failure f.
@@ -166,11 +188,7 @@ func (c *trial) checkResults() {
 		} else if ok {
 			c.checkValue("result of "+s.Name, v, c.steps[i].value)
 		}
-		want := c.steps[i].shards
-		if c.steps[i].state == omitted {
-			want = nil
-		}
-		if got := c.response.Shards[s.Name]; !slices.Equal(got, want) {
+		if got, want := c.response.Shards[s.Name], c.steps[i].shards; !slices.Equal(got, want) {
 			c.Errorf("shards of %s = %q, want %q", s.Name, got, want)
 		}
 	}
@@ -194,20 +212,13 @@ func (c *trial) checkLevels() {
 		delete(got, name)
 	}
 	for i, e := range c.steps {
-		s := c.Steps[i]
-		switch {
-		case !c.Intermediate:
-		case e.state == omitted:
-			expect(s.Name, e.level, nil, true)
-			for _, call := range e.calls { // timing decides which of them have a result
-				delete(got, fmt.Sprint(call.name, " at level ", e.level-1))
-			}
-		default:
-			expect(s.Name, e.level, e.value, len(c.consumers(i)) == 0 || c.Config.KeepBytes < 0)
-			for n := range e.shards {
-				want, _ := e.part([]string{strconv.Itoa(n)})
-				expect(e.calls[n].name, e.level-1, want, true)
-			}
+		if !c.Intermediate {
+			break
+		}
+		expect(c.Steps[i].Name, e.level, e.value, len(c.consumers(i)) == 0 || c.Config.KeepBytes < 0)
+		for n := range e.shards {
+			want, _ := e.part([]string{strconv.Itoa(n)})
+			expect(e.calls[n].name, e.level-1, want, true)
 		}
 	}
 	if len(got) > 0 {
@@ -223,13 +234,12 @@ func isPlaceholder(v mpreg.Value) bool {
 
 func (c *trial) checkLeftOut() {
 	rest := slices.Clone(c.response.LeftOut)
-	take := func(command string, want ...*failure) {
+	take := func(command string, want *failure) {
 		i := slices.IndexFunc(rest, func(got mpreg.LeftOut) bool {
-			return got.Command == command &&
-				slices.ContainsFunc(want, func(f *failure) bool { return got.Loc == f.loc && c.matches(f, got.Err) })
+			return got.Command == command && got.Loc == want.loc && c.matches(want, got.Err)
 		})
 		if i < 0 {
-			c.Errorf("LeftOut lacks one of %v", want)
+			c.Errorf("LeftOut lacks %v", want)
 		} else {
 			rest = slices.Delete(rest, i, i+1)
 		}
@@ -237,9 +247,6 @@ func (c *trial) checkLeftOut() {
 	for i, e := range c.steps {
 		for _, f := range e.leftOut {
 			take(c.Steps[i].Name, f)
-		}
-		if e.state == omitted {
-			take(c.Steps[i].Name, e.failures...)
 		}
 	}
 	for _, got := range rest {
@@ -253,9 +260,9 @@ func (c *trial) checkEvents() {
 		return
 	}
 	finished, failed := []mpreg.EventKind{mpreg.CommandStarted, mpreg.CommandFinished}, []mpreg.EventKind{mpreg.CommandStarted, mpreg.CommandFailed}
-	expect := func(name string, options ...[]mpreg.EventKind) {
-		if !slices.ContainsFunc(options, func(want []mpreg.EventKind) bool { return slices.Equal(c.events[name], want) }) {
-			c.Errorf("events of %s = %v, want one of %v", name, c.events[name], options)
+	expect := func(name string, want []mpreg.EventKind) {
+		if !slices.Equal(c.events[name], want) {
+			c.Errorf("events of %s = %v, want %v", name, c.events[name], want)
 		}
 		delete(c.events, name)
 	}
@@ -264,12 +271,9 @@ func (c *trial) checkEvents() {
 			expect(c.Steps[i].Name, failed)
 		}
 		for _, call := range e.calls {
-			switch {
-			case e.state == omitted && e.expanded:
-				expect(call.name, nil, finished, failed)
-			case call.failure != nil:
+			if call.failure != nil {
 				expect(call.name, failed)
-			default:
+			} else {
 				expect(call.name, finished)
 			}
 		}
@@ -291,7 +295,7 @@ func (c *trial) checkCalls() {
 			}
 			got := rest[call.name]
 			delete(rest, call.name)
-			if len(got) > 1 && !c.crashed || len(got) == 0 && !c.fails() && (e.state != omitted || !e.expanded) {
+			if len(got) > 1 && !c.crashed || len(got) == 0 && !c.fails() {
 				c.Errorf("%s ran %d times", call.name, len(got))
 			}
 			for _, inv := range got {
@@ -328,7 +332,7 @@ func (c *trial) checkInvocation(s *step, want *call, got invocation) {
 		c.Errorf("%s ran %s on node %d with %.600s\nwant %s on one of %v with %.600s",
 			want.name, got.function, got.node, got.args, s.Function, want.nodes, canonical(want.args))
 	}
-	locs, required := got.info.Locs, locsOf(s, want)
+	locs, required := got.info.Locs, want.locs
 	if got.info.Shard != want.shard || want.shard != "" && slices.Index(locs, want.shard) != len(locs)-1 ||
 		slices.ContainsFunc(required, func(loc string) bool { return !slices.Contains(locs, loc) }) {
 		c.Errorf("%s got shard %q and locs %q, want %q and %q", want.name, got.info.Shard, locs, want.shard, required)
@@ -352,7 +356,7 @@ func (c *trial) checkInvocation(s *step, want *call, got invocation) {
 
 // checkLeftovers checks that no node has a lease, a held byte or a goroutine of the request.
 func (c *trial) checkLeftovers() {
-	canceled := c.crashed || slices.ContainsFunc(c.steps, func(e *evaluation) bool { return e.state == fatal || e.state == omitted && e.expanded })
+	canceled := c.crashed || c.fails()
 	if canceled && c.leftovers() != nil {
 		testkit.Pass(31 * time.Second) // a lease whose response raced with a cancellation has to expire
 		synctest.Wait()

@@ -103,7 +103,7 @@ func TestTypedGraphs(t *testing.T) {
 			"have 0, want 1":                        func(r request) { mail.Add(r) },
 			`no field "Show", only ["id" "show_id"`: func(r request) { r.Add("book", book.Add(r, 3).Field("Show")) },
 			"call Each before Field":                func(r request) { book.Add(r, mine.Add(r).Field("show_id").Each()) },
-			"have []graphtest.booking":              func(r request) { b := book.Add(r, 3); mail.Add(r, b); b.AtEach("*") },
+			"have []graphtest.booking":              func(r request) { b := book.Add(r, 3); mail.Add(r, b); b.AtEach("*").RequireShards(1) },
 			"is not a list":                         func(r request) { mail.Add(r, book.Add(r, 3).Each()) },
 			"flatten":                               func(r request) { r.Add("book", r.Add("mine").Each().Field("seats").Each()) },
 			"fallback: have []":                     func(r request) { book.Add(r, 3).AtEach("*").Optional(0, []booking{}) },
