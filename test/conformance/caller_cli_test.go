@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -101,6 +102,9 @@ func callArguments(cmd command, r request) []string {
 	}
 	for _, shard := range cmd.AtEach {
 		args = append(args, "--each="+shard)
+	}
+	if cmd.RequireShards > 0 {
+		args = append(args, "--require-shards="+strconv.Itoa(cmd.RequireShards))
 	}
 	if r.onItem != nil {
 		args = append(args, "--stream")

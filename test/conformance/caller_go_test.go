@@ -182,7 +182,11 @@ func (g goCaller) graph(r request) *mpreg.Request {
 			for _, step := range cmd.ItemPaths[place] {
 				from = from.Field(step)
 			}
-			c.Put(place, from)
+			if key, isLoc := strings.CutPrefix(place, "/at/"); isLoc {
+				c.AtResult(key, from)
+			} else {
+				c.Put(place, from)
+			}
 		}
 		for _, name := range cmd.After {
 			c.After(added[name])

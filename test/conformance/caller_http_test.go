@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -91,6 +92,7 @@ func (h httpCaller) post(ctx context.Context, route string, body any, r request)
 	}
 	if r.plainFanOut() {
 		query["each"] = r.commands[0].AtEach
+		query.Set("require_shards", strconv.Itoa(r.commands[0].RequireShards))
 	} else if r.mayBePartial() {
 		query.Set("envelope", "true")
 	}

@@ -16,7 +16,7 @@ func executedOnce(c *cell) {
 
 func unknownFunction(c *cell) {
 	got := c.do(call("missing"))
-	c.wantError(got, mpreg.NotFound, no)
+	c.wantError(got, mpreg.Unavailable, no)
 	c.wantDetails(got, details{"function": "missing"})
 }
 
@@ -84,11 +84,7 @@ func lostRetry(c *cell) {
 	p := c.newProbe()
 	req, _ := c.startRunning(call("block-idempotent", p.key), p)
 	c.host.crash()
-	got, code := c.await(req), mpreg.Unavailable
-	if c.caller.name == stubsCaller && got.Err != nil && got.Err.Code == mpreg.NotFound && got.Err.Details["lost"] != nil {
-		code = mpreg.NotFound // a stub repeats an idempotent method too, and may find that the provider has left
-	}
-	c.wantError(got, code, maybe)
+	c.wantError(c.await(req), mpreg.Unavailable, maybe)
 	c.wantRuns(p, 1)
 }
 

@@ -15,9 +15,14 @@ func forEach(cmd command, place string) command {
 	return cmd
 }
 
-// atEach returns a command that calls a function at each shard.
+// atEach returns a command that calls a function at each shard, and requires all of [shards].
 func atEach(fun string, patterns ...string) command {
-	return command{Name: "each", Fun: fun, AtEach: patterns}
+	return command{Name: "each", Fun: fun, AtEach: patterns, RequireShards: len(shards)}
+}
+
+// atAny is like atEach for a command that accepts a partial answer.
+func atAny(fun string, patterns ...string) command {
+	return command{Name: "each", Fun: fun, AtEach: patterns, Optional: &optional{Fallback: encode("?")}}
 }
 
 // wantLeftOut checks the entries of left_out in any order. Each is written as "NAME LOC CODE".
@@ -91,8 +96,7 @@ func mergeFallback(c *cell) {
 	merged := step("merged", "identity", ref{"each"})
 	merged.ItemPaths = map[string][]string{"/args/0": {"text"}}
 	for _, want := range []any{"?", nil} {
-		failing := atEach("last-loc", "shard=z")
-		failing.Optional = &optional{Fallback: encode("no object")}
+		failing := atAny("last-loc", "shard=z")
 		if want != nil {
 			failing.Optional.Fallback = encode(map[string]any{"text": want})
 		}
@@ -153,7 +157,6 @@ func plainFanOut(c *cell) {
 
 func requireShards(c *cell) {
 	cmd := atEach("last-loc", "shard=*")
-	cmd.RequireShards = len(shards)
 	c.wantResult(c.do(graph(cmd)), shards)
 	cmd.RequireShards++
 	got := c.do(graph(cmd))
@@ -162,12 +165,10 @@ func requireShards(c *cell) {
 }
 
 func shardFallback(c *cell) {
-	cmd := atEach("last-loc", "shard=a", "shard=z", "spare=*")
-	cmd.Optional = &optional{Fallback: encode("?")}
-	got := c.do(graph(cmd))
+	got := c.do(graph(atAny("last-loc", "shard=a", "shard=z", "spare=*")))
 	c.wantResult(got, []string{"shard=a", "?"})
 	c.wantJSON(got.Shards, map[string][]string{"each": {"shard=a", "shard=z"}})
-	c.wantLeftOut(got, "each shard=z not_found", "each spare=* not_found")
+	c.wantLeftOut(got, "each shard=z unavailable", "each spare=* unavailable")
 }
 
 func missingShard(c *cell) {
@@ -177,14 +178,12 @@ func missingShard(c *cell) {
 	c.awaitCatalogs()
 	c.crashPeer(doomed)
 
-	cmd := atEach("last-loc", "shard=*")
-	got := c.do(graph(cmd))
+	got := c.do(graph(atAny("last-loc", "shard=*")))
 	c.wantResult(got, shards)
 	c.wantLeftOut(got, "each shard=lost unavailable")
 	c.wantJSON(c.entry.Status().MissingShards, 1)
 
-	cmd.RequireShards = 1
-	got = c.do(graph(cmd))
+	got = c.do(graph(atEach("last-loc", "shard=*")))
 	c.wantError(got, mpreg.Unavailable, no)
 	c.wantDetails(got, details{"missing_shards": []string{"shard=lost"}})
 }
@@ -203,15 +202,14 @@ func stoppedShard(c *cell) {
 	testkit.Eventually(c, "the shards have no provider", func() bool {
 		_, err := coordinator.Client().With(mpreg.At("shard=a")).Call(c.ctx, "last-loc")
 		e, ok := errors.AsType[*mpreg.Error](err)
-		return ok && e.Code == mpreg.NotFound && e.Node == coordinator.Name() && e.Details["hop"] == nil
+		return ok && e.Code == mpreg.Unavailable && e.Node == coordinator.Name() && e.Details["hop"] == nil
 	})
 
-	cmd := atEach("last-loc", "shard=*")
-	for _, cmd.RequireShards = range []int{0, 1} {
-		got := c.do(graph(cmd))
-		c.wantResult(got, []string{"kept"})
-		c.wantLeftOut(got, "each shard=a unavailable", "each shard=b unavailable", "each shard=c unavailable")
+	cmd := atAny("last-loc", "shard=*")
+	got := c.do(graph(cmd))
+	c.wantResult(got, []string{"kept"})
+	c.wantLeftOut(got, "each shard=a unavailable", "each shard=b unavailable", "each shard=c unavailable")
+	for _, cmd.RequireShards = range []int{1, 2} {
+		c.wantError(c.do(graph(cmd)), mpreg.Unavailable, no)
 	}
-	cmd.RequireShards = 2
-	c.wantError(c.do(graph(cmd)), mpreg.Unavailable, no)
 }

@@ -240,7 +240,7 @@ func inputDrain(c *cell) {
 
 func inputRejected(c *cell) {
 	source := &producer{items: 3}
-	c.wantError(c.do(source.feeding("missing", 1)), mpreg.NotFound, no)
+	c.wantError(c.do(source.feeding("missing", 1)), mpreg.Unavailable, no)
 	c.wantError(c.do(source.feeding("consume", "key")), mpreg.InvalidArgument, no)
 	c.wantUnread(source)
 }

@@ -15,7 +15,7 @@ func (c *cell) crashPeer(n *node) {
 func isolatedCoordinator(c *cell) {
 	c.ownCluster(mpreg.Config{})
 	c.crashPeer(c.addNode(settings{}, false))
-	got := c.do(graph(atEach("last-loc", "shard=*")))
+	got := c.do(graph(atAny("last-loc", "shard=*")))
 	c.wantResult(got, shards)
 	c.wantLeftOut(got, "each shard=* unavailable")
 }
@@ -29,12 +29,12 @@ func outageBeforeJoin(c *cell) {
 	c.entry = c.startNode(settings{}, false)
 	c.connect(c.endpoint(callerToken))
 	got := c.do(call("missing"))
-	c.wantError(got, mpreg.NotFound, no)
+	c.wantError(got, mpreg.Unavailable, no)
 	c.wantDetails(got, details{"lost": true})
 
 	// Callers also need that detail to recognize an outage behind another function.
 	got = c.do(call("nested", c.nameOf("missing"), ""))
-	c.wantError(got, mpreg.NotFound, yes)
+	c.wantError(got, mpreg.Unavailable, yes)
 	source := got.Err.Details
 	if cause, ok := source["cause"].(map[string]any); ok {
 		source, _ = cause["details"].(map[string]any)
@@ -47,7 +47,7 @@ func outsiderAtSeed(c *cell) {
 	testkit.Must(c, outsider.Register(c.nameOf("missing"), func() {}))
 	c.ownCluster(mpreg.Config{Peers: []string{outsider.URL()}})
 	testkit.Eventually(c, "the seed is rejected", func() bool { return c.entry.Status().Seeds[0].Error != "" })
-	c.wantError(c.do(call("missing")), mpreg.NotFound, no)
+	c.wantError(c.do(call("missing")), mpreg.Unavailable, no)
 	c.wantJSON(outsider.Status().Members.Alive, 1)
 }
 

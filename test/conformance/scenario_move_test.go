@@ -54,7 +54,7 @@ func leavesCutOffNode(c *cell) {
 			return false
 		}
 		c.wantRuns(p, 1)
-		c.wantError(c.do(call("missing")), mpreg.NotFound, no)
+		c.wantError(c.do(call("missing")), mpreg.Unavailable, no)
 		return true
 	})
 }

@@ -41,7 +41,7 @@ func (c *cell) wantErrors(function string, want errorCounts, run func()) {
 }
 
 func errorsAreCounted(c *cell) {
-	c.wantErrors("missing", errorCounts{All: 1, Unroutable: 1}, func() { c.wantError(c.do(call("missing")), mpreg.NotFound, no) })
+	c.wantErrors("missing", errorCounts{All: 1, Unroutable: 1}, func() { c.wantError(c.do(call("missing")), mpreg.Unavailable, no) })
 	c.wantErrors("fail", errorCounts{All: 3, Partial: 1}, func() {
 		key := c.newProbe().key
 		c.wantError(c.do(graph(step("first", "identity", key), step("second", "fail", ref{"first"}, "code"))), outOfPaper, yes)

@@ -9,7 +9,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	{"executed/once", executedOnce, "A successful call runs its function once."},
-	{"executed/unknown-function", unknownFunction, "An unknown function is `not_found`, not executed."},
+	{"executed/unknown-function", unknownFunction, "An unknown function is `unavailable`, not executed."},
 	{"executed/bad-arguments", badArguments, "Arguments that do not fit are `invalid_argument`, not executed."},
 	{"executed/panic", panics, "A panic is `internal` (an exception `failed`), executed, not retried, and reveals no stack."},
 	{"executed/lost-executor", lostExecutor, "A call whose executor crashes may have run, and is not retried."},
@@ -41,6 +41,7 @@ var scenarios = []scenario{
 	{"drain/worker-moves", workerMoves, "A worker moves in its node's lame-duck period, even if its URL first leads back, and no call fails."},
 	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
 	{"routing/sharded", shardedFunction, "A sharded function needs a key, whose calls wait for its owner although another provider is idle."},
+	{"routing/regions", shardsAreNoReplicas, "A call must choose among registrations that have different values for a key."},
 	{"routing/moved-stream", movedStream, "A stream of a sharded function ends as unavailable after its key has moved."},
 	{"availability/joining", joiningCoordinator, "A node that has just started waits for the functions of the others."},
 	{"availability/ready", readyReplacement, "Once a new provider is ready, the old one can stop."},
@@ -90,10 +91,13 @@ var scenarios = []scenario{
 
 	{"context/headers", headers, "Headers reach the function and its nested calls."},
 	{"context/printed", printedContext, "A printed or logged context shows no header value."},
-	{"context/isolated", isolatedContext, "An isolated function sees no context value of its caller, and does not inherit its client."},
+	{"context/isolated", isolatedContext, "A function sees no context value of its caller, and does not inherit its client."},
 	{"context/kept", keptContext, "A context that a function keeps still describes its own call."},
 
 	{"graph/references", graphReferences, "Commands use whole results and parts of results."},
+	{"graph/text", textStaysText, "A text that equals the name of a command stays a text."},
+	{"graph/null", nullIsNoStruct, "A null result does not fit a parameter that is a struct."},
+	{"graph/loc", locFromResult, "A result can be the value of a loc. It is never a pattern, and one without a provider is `unavailable`."},
 	{"graph/misspelled-put", misspelledPut, "A `Put` into a nested field that does not exist is `invalid_argument`, not executed."},
 	{"graph/large-result", graphLargeResult, "A result above `KeepBytes` reaches the command that uses it."},
 	{"graph/beside-batch", graphBesideBatch, "A small graph runs while another caller's batch of large results waits for memory."},
@@ -115,14 +119,17 @@ var scenarios = []scenario{
 	{"fan-out/own-shard", ownShard, "A function is told its shard, and only in a fan-out."},
 	{"fan-out/own-locs", onlyCallersLocs, "A function sees no locs that routing has added."},
 	{"fan-out/plain", plainFanOut, "A lone fan-out returns the list of results, also with `--each` and `?each=`."},
+	{"fan-out/loc", locOfEachElement, "Each element of a map goes to the loc that it names."},
+	{"fan-out/bare-pattern", barePattern, "A pattern that is neither counted nor optional is refused with the current number, and nothing runs."},
 	{"fan-out/require-shards", requireShards, "Fewer shards than required are `unavailable`, not executed."},
 
 	{"partial/fallback", fallback, "A fallback replaces an optional command that fails or is late."},
+	{"partial/input", inputOfOptional, "The failure of an optional command's input fails the request."},
 	{"partial/reported", fallbackReported, "The response says which fallbacks were used, and why."},
 	{"partial/element", elementFallback, "A fallback replaces one element of a map, and the response names it."},
 	{"partial/shard", shardFallback, "The response names each shard with a fallback, and each pattern without a match."},
 	{"partial/missing-shard", missingShard, "A shard whose last provider has died is reported, or is an error if required."},
-	{"partial/stopped-shard", stoppedShard, "One whose last node or worker has stopped is reported too, and is an error only if too few remain."},
+	{"partial/stopped-shard", stoppedShard, "One whose last node or worker has stopped is reported too."},
 	{"partial/deadline", fallbackAfterDeadline, "No fallback is used once the request's own deadline has passed."},
 
 	{"stream/order", streamOrder, "Items arrive in order, once each."},
@@ -171,6 +178,7 @@ var scenarios = []scenario{
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/reload", replacedToken, "A token that a reload has replaced starts no call, while its running calls continue."},
 	{"access/tenant", tenantAtPermittedReplica, "A call goes to a replica that its caller may use, where the function reads a nested claim."},
+	{"access/loc", deniedLocFromResult, "The access file's `at` applies to a loc from a result."},
 	{"access/node-call", limitedNode, "A function sees which node has called it, and is not executed unless `node_call` permits that node."},
 	{"access/certificate", certificateAlone, "With `WithClientCAs`, a certificate identifies a caller. One without an entry is named in the error."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
@@ -255,7 +263,7 @@ var exclusions = []exclusion{
 		[]string{worker, pythonWorker, javascriptWorker}, "A worker shares no memory with the node.",
 	},
 	{
-		[]string{"limits/in-flight-bytes", "limits/request-size", "limits/result-size", "limits/arguments", "input-stream/memory"},
+		[]string{"limits/in-flight-bytes", "limits/arguments", "input-stream/memory"},
 		[]string{"in-process"}, "The limit applies to messages, and an in-process call has none.",
 	},
 	{
@@ -352,7 +360,7 @@ var exclusions = []exclusion{
 	{
 		[]string{
 			"graph/*", "fan-out/*", "partial/*", "executed/wide-retry", "executed/idempotent-client", "errors/application",
-			"availability/chain", "availability/handover", "routing/sharded",
+			"availability/chain", "availability/handover", "routing/sharded", "routing/regions", "access/loc",
 		},
 		[]string{stubsCaller}, "The scenario sends only call graphs, and a stub makes single calls.",
 	},
@@ -368,5 +376,8 @@ var exclusions = []exclusion{
 		[]string{"graph/http-status"},
 		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript"}, "The scenario uses the Go client's API.",
 	},
+	{[]string{"fan-out/bare-pattern"}, []string{"cli"}, "The command runs such a pattern, and names the shards."},
+	{[]string{"routing/regions", "access/loc"}, []string{worker, pythonWorker, javascriptWorker}, "The scenario registers its own functions on the nodes."},
+	{[]string{"graph/null"}, []string{worker, javascriptWorker}, "The worker does not check arguments."},
 	{[]string{"access/node-call"}, []string{local}, "The call comes through no other node."},
 }

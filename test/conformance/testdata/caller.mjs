@@ -19,13 +19,17 @@ function plainResponse(name, value) {
 
 function add(request, command, added) {
   const args = argumentsOf(command);
+  const locs = new Map();
   for (const [pointer, [name, ...path]] of Object.entries(command.refs ?? {})) {
     const from = added.get(name);
     const item = command.item_paths?.[pointer] ?? [];
     const maps = command.for_each?.includes(pointer);
-    args[pointer.replace("/args/", "")] = maps ? from.field(...path).each().field(...item) : from.field(...path, ...item);
+    const ref = maps ? from.field(...path).each().field(...item) : from.field(...path, ...item);
+    if (pointer.startsWith("/at/")) locs.set(pointer.replace("/at/", ""), ref);
+    else args[pointer.replace("/args/", "")] = ref;
   }
   const c = request.add(command.fun, ...args);
+  for (const [key, ref] of locs) c.atResult(key, ref);
   if (command.after) c.after(...command.after.map((name) => added.get(name)));
   if (command.at_each) c.atEach(...command.at_each);
   if (command.require_shards) c.requireShards(command.require_shards);

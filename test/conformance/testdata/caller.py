@@ -78,7 +78,7 @@ class Graph:
         self.names = {added.name: name for name, added in self.commands.items()}
 
     def add(self, command):
-        args = command.get("args", [])
+        args, locs = command.get("args", []), {}
         for pointer, (name, *path) in command.get("refs", {}).items():
             ref = self.commands[name]
             for step in path:
@@ -87,8 +87,13 @@ class Graph:
                 ref = ref.each()
             for step in command.get("item_paths", {}).get(pointer, []):
                 ref = ref[step]
-            args[int(pointer.removeprefix("/args/"))] = ref
+            if pointer.startswith("/at/"):
+                locs[pointer.removeprefix("/at/")] = ref
+            else:
+                args[int(pointer.removeprefix("/args/"))] = ref
         added = self.request.add(command["fun"], *args, **command.get("kwargs", {}))
+        for key, ref in locs.items():
+            added.at_result(key, ref)
         added.after(*(self.commands[name] for name in command.get("after", [])))
         if "at_each" in command:
             added.at_each(*command["at_each"], require_shards=command.get("require_shards", 0))
