@@ -73,6 +73,6 @@ func secureClient(url string) (*mpreg.Client, error) {
 
 // superviseWorkers is called by TestSupervisedWorker.
 func superviseWorkers(server *mpreg.Server) error {
-	err := server.Supervise(2, func() *exec.Cmd { return exec.Command("python3", "worker.py") }, "zone=a")
+	err := server.Supervise(2, func() *exec.Cmd { return exec.Command("python3", "worker.py") }, "gpu")
 	return err
 }

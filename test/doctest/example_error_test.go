@@ -14,7 +14,7 @@ func classifyError(err error) string {
 	switch {
 	case err == nil:
 		return "ok"
-	case errors.Is(err, mpreg.NotFound): // no node provides the function with these locs
+	case errors.Is(err, mpreg.Unavailable): // no node provides the function with these locs, or can be reached
 		return "no provider"
 	case errors.Is(err, context.DeadlineExceeded): // same as mpreg.DeadlineExceeded
 		return "timed out"

@@ -18,6 +18,7 @@ func Example_goClientCalls() {
 	defer stop()
 	check(InStock.Register(server, func(context.Context, string) (int, error) { return 7, nil }, []string{"region=eu"}))
 	check(InStock.Register(server, func(context.Context, string) (int, error) { return 7, nil }, []string{"region=us"}))
+	check(InStock.Register(server, func(context.Context, string) (int, error) { return 7, nil }, nil))
 
 	client := server.Client()
 

@@ -257,7 +257,7 @@ func TestReleaseRetiredQuickly(t *testing.T) {
 		r.complete(30 * time.Second)
 		r.wantProblems("after the rollout")
 		_, err := r.client.With(mpreg.At("release=1")).Call(t.Context(), "cart")
-		testkit.WantError(t, "call of the retired release", err, mpreg.NotFound, mpreg.ExecutedNo)
+		testkit.WantError(t, "call of the retired release", err, mpreg.Unavailable, mpreg.ExecutedNo)
 		r.wantProblems("after a call of the retired release", "critical")
 	})
 }

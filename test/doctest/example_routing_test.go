@@ -25,7 +25,7 @@ func Example_guideLocs() {
 	fmt.Println(y, err)
 	fmt.Println(mpreg.Call[string](ctx, client, "predict", x))
 	_, err = client.With(mpreg.At("model-a", "gpu")).Call(ctx, "predict", x)
-	fmt.Println(errors.Is(err, mpreg.NotFound))
+	fmt.Println(errors.Is(err, mpreg.Unavailable))
 	// Output:
 	// large 1 <nil>
 	// small 1 <nil>
@@ -53,6 +53,24 @@ func Example_guideKey() {
 	// Output:
 	// "cart 42" <nil>
 	// map[cart:"cart 42"]
+}
+
+func Example_guideAtResult() {
+	server, client, stop := serve(mpreg.Config{})
+	defer stop()
+	check(server.Register("best", func(string) map[string]string { return map[string]string{"name": "south"} }))
+	for _, name := range []string{"north", "south"} {
+		check(server.Register("reserve", func(item string) string { return item + " in the " + name }, "warehouse="+name))
+	}
+
+	r := mpreg.NewRequest()
+	best := r.Add("best", "tea")
+	r.Add("reserve", "tea").AtResult("warehouse", best.Field("name")) // runs at warehouse=NAME
+
+	resp, err := client.Do(ctx, r)
+	check(err)
+	fmt.Println(resp.Results["reserve"])
+	// Output: "tea in the south"
 }
 
 func Example_guidePrefer() {

@@ -28,7 +28,6 @@ const (
 func wantCursors(t *testing.T, r *mpreg.Request, want map[*mpreg.Command]int) {
 	t.Helper()
 	node := mpregtest.NewCluster(t, 1).Node(0)
-	node.Server().MustRegister("last", func() resultPage { return resultPage{} })
 	node.Server().MustRegister("query", func(q *pageQuery) int { return q.Cursor })
 	resp, err := node.Client().Do(t.Context(), r)
 	testkit.Must(t, err)
@@ -40,12 +39,21 @@ func wantCursors(t *testing.T, r *mpreg.Request, want map[*mpreg.Command]int) {
 	}
 }
 
-func TestGraphNilBecomesZero(t *testing.T) {
-	r := mpreg.NewRequest()
-	next := lastPage.Add(r).Field("next")
-	put := cursorOfQuery.Add(r, pageQuery{Cursor: 7}).Put("cursor", next)
-	passed := cursorOfQuery.Add(r, mpreg.Kwargs{"cursor": next})
-	wantCursors(t, r, map[*mpreg.Command]int{put: 0, passed: 0})
+func TestGraphNilNeverBecomesZero(t *testing.T) {
+	node := mpregtest.NewCluster(t, 1).Node(0)
+	node.Server().MustRegister("last", func() resultPage { return resultPage{} })
+	node.Server().MustRegister("query", func(*pageQuery) int { t.Error("the query ran"); return 0 })
+	for name, add := range map[string]func(*mpreg.Request, *mpreg.Ref){
+		"Put": func(r *mpreg.Request, next *mpreg.Ref) {
+			cursorOfQuery.Add(r, pageQuery{Cursor: 7}).Put("cursor", next)
+		},
+		"keyword": func(r *mpreg.Request, next *mpreg.Ref) { cursorOfQuery.Add(r, mpreg.Kwargs{"cursor": next}) },
+	} {
+		r := mpreg.NewRequest()
+		add(r, lastPage.Add(r).Field("next"))
+		_, err := node.Client().Do(t.Context(), r)
+		testkit.WantError(t, name, err, mpreg.InvalidArgument, mpreg.ExecutedNo)
+	}
 }
 
 func TestGraphReadsPointersAtDo(t *testing.T) {

@@ -161,7 +161,7 @@ func searchRegions(server *mpreg.Server, query string) ([]string, error) {
 	r := mpreg.NewRequest()
 	eu := IndexSearch.Add(r, query).At("region=eu")
 	us := IndexSearch.Add(r, query).At("region=us")
-	top := IndexRank.Add(r, eu, us)
+	top := IndexRank.Add(r, eu, us).At("region=eu")
 	resp, err := server.Client().Do(ctx, r)
 	if err != nil {
 		return nil, err
