@@ -112,7 +112,7 @@ func ExampleAt() {
 	fmt.Println(client.With(mpreg.At("gpu")).Call(ctx, "predict"))
 	fmt.Println(client.With(mpreg.At("faces")).Call(ctx, "predict"))
 	_, err = client.With(mpreg.At("gpu", "maps")).Call(ctx, "predict")
-	fmt.Println(errors.Is(err, mpreg.NotFound))
+	fmt.Println(errors.Is(err, mpreg.Unavailable))
 	// Output:
 	// "small, on any machine" <nil>
 	// "large" <nil>
@@ -161,7 +161,7 @@ func ExampleError() {
 	ctx := context.Background()
 
 	_, err := client.Call(ctx, "refund", 100)
-	fmt.Println(errors.Is(err, mpreg.NotFound))
+	fmt.Println(errors.Is(err, mpreg.Unavailable))
 
 	_, err = client.Call(ctx, "pay", 100)
 	if e, ok := errors.AsType[*mpreg.Error](err); ok {
@@ -360,7 +360,7 @@ func ExampleWaitForRoute() {
 	defer client.Close()
 
 	_, err := client.Call(context.Background(), "upper", "hello")
-	fmt.Println(errors.Is(err, mpreg.NotFound))
+	fmt.Println(errors.Is(err, mpreg.Unavailable))
 
 	time.AfterFunc(20*time.Millisecond, func() { _ = node.Register("upper", strings.ToUpper) })
 	patient := client.With(mpreg.WaitForRoute(), mpreg.Timeout(time.Minute))

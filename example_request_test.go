@@ -201,7 +201,7 @@ func ExampleCommand_AtEach() {
 	}
 
 	r := mpreg.NewRequest()
-	hits := r.Add("search", "go").AtEach("shard=*")
+	hits := r.Add("search", "go").AtEach("shard=*").RequireShards(3)
 
 	resp, err := node.Client().Do(context.Background(), r)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,8 +26,9 @@ type guardedCluster struct {
 	*mpregtest.Cluster
 	t         *testing.T
 	file      string
-	nodeEntry string // admits the nodes
-	nodeToken string // the name of the nodes' token file
+	nodeEntry string               // admits the nodes
+	nodeToken string               // the name of the nodes' token file
+	extra     []mpreg.ServerOption // for the nodes that start from now on
 }
 
 // newGuardedCluster starts n nodes. Their file has entries, admits the nodes, and accepts the tokens of signedToken.
@@ -45,7 +47,7 @@ func newGuardedCluster(t *testing.T, n int, entries string, opts ...mpregtest.Op
 		testkit.Must(t, err)
 		token, err := mpreg.TokenFromFile(c.nodeToken)
 		testkit.Must(t, err)
-		return append(file.Options(testkit.Quiet), token, mpreg.WithLogger(testkit.Quiet))
+		return slices.Concat(file.Options(testkit.Quiet), []mpreg.ServerOption{token, mpreg.WithLogger(testkit.Quiet)}, c.extra)
 	}))...)
 	return c
 }

@@ -12,9 +12,15 @@ import (
 
 func TestConnectionExpiresWithItsJWT(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		var got int64
 		c := newGuardedCluster(t, 1, claimsEntry("users", "sub = '*'", "call = ['*']"))
-		c.Node(0).Server().MustRegister("expiry", func(ctx context.Context) int64 { return mpreg.InfoFromContext(ctx).Identity.Expires.Unix() })
-		got, err := mpreg.Call[int64](t.Context(), c.Client(mpreg.WithToken(signedToken(t, map[string]any{"sub": "ada"}))), "expiry")
+		c.extra = append(c.extra, mpreg.WithEntryAuthorizer(func(ctx context.Context, _ *mpreg.Invocation) error {
+			got = mpreg.InfoFromContext(ctx).Identity.Expires.Unix()
+			return nil
+		}))
+		c.Node(0).Kill()
+		c.Node(0).Restart()
+		_, err := c.Client(mpreg.WithToken(signedToken(t, map[string]any{"sub": "ada"}))).Call(t.Context(), "echo", 1)
 		if want := int64(4e9 + 30); got != want {
 			t.Errorf("Identity.Expires = %d, %v; want %d, which allows for clock skew", got, err, want)
 		}

@@ -124,7 +124,7 @@ func TestPermissionsSkipNoShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, european, _ := startReplicas(t, []string{"us shard=1", "eu shard=1", "us shard=2", "eu shard=2"})
 		r := mpreg.NewRequest()
-		all := r.Add("pay").AtEach("shard=*")
+		all := r.Add("pay").AtEach("shard=*").RequireShards(1)
 		response, err := european.Do(t.Context(), r)
 		testkit.Must(t, err)
 		if got, err := mpreg.Get[[]int](response, all); !slices.Equal(got, []int{1, 3}) {

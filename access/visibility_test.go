@@ -127,8 +127,9 @@ func TestHiddenFunctionsOverHTTP(t *testing.T) {
 		{"POST /call/mpreg.describe?", `["payroll"]`, 403, "may not call"},
 		{"POST /call/mpreg.describe?", `[1]`, 400, "function name"},
 		{"POST /call/payroll?at=elsewhere&", "", 403, "may not call"},
-		{"POST /run?", fanOut(`"at_each":["*"]`), 403, "may not call"},
-		{"POST /run?", fanOut(`"at_each":["none*"]`), 403, "may not call"},
+		{"POST /run?", fanOut(`"at_each":["*"]`), 400, `with Optional"`}, // and not the number of shards
+		{"POST /run?", fanOut(`"at_each":["*"],"require_shards":1`), 403, "may not call"},
+		{"POST /run?", fanOut(`"at_each":["none*"],"require_shards":1`), 403, "may not call"},
 		{"POST /run?envelope=true&", fanOut(`"at_each":["*"],"optional":{}`), 200, "may not call"},
 		{"POST /run?", fanOut(`"at_each":["x"],"require_shards":2,"optional":{}`), 403, "may not call"},
 	} {
@@ -199,10 +200,15 @@ func TestRoutingCannotBypassLocs(t *testing.T) {
 		}
 		for _, shard := range []string{"eu", "e*"} {
 			r := mpreg.NewRequest()
-			r.Add("open").AtEach(shard)
+			r.Add("open").AtEach(shard).RequireShards(1)
 			if _, err := client.Do(t.Context(), r); !errors.Is(err, mpreg.PermissionDenied) {
 				t.Errorf("%s, at each %s: %v", token, shard, err)
 			}
+		}
+		r := mpreg.NewRequest()
+		r.Add("open").AtResult("", r.Add("echo", "eu"))
+		if _, err := client.Do(t.Context(), r); !errors.Is(err, mpreg.PermissionDenied) || !strings.Contains(err.Error(), `"open"`) {
+			t.Errorf("%s, loc from a result: %v", token, err)
 		}
 		if _, err := client.With(mpreg.OnNode("behind")).Call(t.Context(), "echo", 1); !errors.Is(err, mpreg.PermissionDenied) {
 			t.Errorf("%s, built-in function on a node with resources: %v", token, err)

@@ -106,7 +106,7 @@ var stencil = shape{
 var eachShard = shape{
 	request: yielding(shardSum, func(ctx context.Context, c *mpreg.Client, _ int) (int, error) {
 		r := mpreg.NewRequest()
-		return resultOf[int](ctx, c, r, r.Add("sum", r.Add("search", 1).AtEach("shard=*")))
+		return resultOf[int](ctx, c, r, r.Add("sum", r.Add("search", 1).AtEach("shard=*").RequireShards(shards)))
 	}),
 	calls: yielding(shardSum, func(ctx context.Context, c *mpreg.Client, _ int) (int, error) {
 		parts, err := parallel(shards, func(i int) (int, error) { return mpreg.Call[int](ctx, c.With(mpreg.At(shardLocs[i])), "search", 1) })

@@ -44,7 +44,7 @@ func TestDeadShard(t *testing.T) {
 
 		client := c.ClientOf([]int{0})
 		for range 3 {
-			if _, err := client.With(mpreg.At("shard=2")).Call(t.Context(), "search"); !errors.Is(err, mpreg.NotFound) {
+			if _, err := client.With(mpreg.At("shard=2")).Call(t.Context(), "search"); !errors.Is(err, mpreg.Unavailable) {
 				t.Fatal(err)
 			}
 		}

@@ -24,7 +24,7 @@ func TestFanOut(t *testing.T) {
 			return s.Register("size", func() int { return i }, "shard=a"+strconv.Itoa(i), "shard=b"+strconv.Itoa(i))
 		}))
 		r := mpreg.NewRequest()
-		r.Add("size").AtEach("shard=*")
+		r.Add("size").AtEach("shard=*").Optional(0, 0)
 		list := r.Add("echo", make([]int, 300))
 		r.Add("echo", list.Each())
 		r.Add("missing", list.Each()).Optional(0, nil)
@@ -38,7 +38,7 @@ func TestFanOut(t *testing.T) {
 		_, err := c.Node(0).Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		check(0, "calls_total", "calls_total{echo ok local} 301", "calls_total{size ok forwarded} 2", "calls_total{size ok local} 2",
-			"calls_total{unknown not_found local} 300")
+			"calls_total{unknown unavailable local} 300")
 		check(1, "calls_total", "calls_total{size ok remote} 2")
 		check(0, "missing_shards")
 

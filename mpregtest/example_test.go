@@ -32,7 +32,7 @@ func double(t *testing.T, when string, client *mpreg.Client, want error) {
 	}
 }
 
-// TestExample checks that calls survive a crash, and fail with NotFound once no provider is
+// TestExample checks that calls survive a crash, and fail with Unavailable once no provider is
 // left.
 func TestExample(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // timeouts and retries take no time
@@ -48,7 +48,7 @@ func TestExample(t *testing.T) {
 			t.Errorf("the last node that offers it did not finish its work: %v", err)
 		}
 		c.WaitConverged()
-		double(t, "with no node left", client, mpreg.NotFound)
+		double(t, "with no node left", client, mpreg.Unavailable)
 
 		c.Node(1).Restart()
 		c.WaitConverged()
@@ -67,7 +67,7 @@ func TestExampleFreeze(t *testing.T) {
 		double(t, "before any node can know", there, mpreg.DeadlineExceeded)
 
 		c.WaitConverged()
-		double(t, "when it is known", there, mpreg.NotFound)
+		double(t, "when it is known", there, mpreg.Unavailable)
 		double(t, "of the other one", client, nil)
 
 		c.Node(1).Thaw()
@@ -85,7 +85,7 @@ func TestExamplePartition(t *testing.T) {
 		c.Partition([]int{0, 1}, []int{2, 3, 4})
 		c.WaitConverged() // the nodes of each side agree on which nodes are there
 		double(t, "on the same side", left.With(mpreg.At("node-1")), nil)
-		double(t, "behind the partition", left.With(mpreg.At("node-2")), mpreg.NotFound)
+		double(t, "behind the partition", left.With(mpreg.At("node-2")), mpreg.Unavailable)
 		double(t, "on the other side", right.With(mpreg.At("node-2")), nil)
 
 		c.Heal()

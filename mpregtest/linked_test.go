@@ -103,7 +103,7 @@ func TestRestartAtOnce(t *testing.T) {
 		if got, err := mpreg.Call[int](t.Context(), c.Node(0).Client(mpreg.At("life-2")), "starts"); got != 2 || err != nil {
 			t.Errorf("got %d, %v; want 2", got, err)
 		}
-		if _, err := c.Node(0).Client(mpreg.At("life-1")).Call(t.Context(), "starts"); !errors.Is(err, mpreg.NotFound) {
+		if _, err := c.Node(0).Client(mpreg.At("life-1")).Call(t.Context(), "starts"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("what the earlier life offered: %v", err)
 		}
 	})
@@ -123,7 +123,7 @@ func TestWaitForOffers(t *testing.T) {
 			return err
 		}
 		must(t, call("gpu"))
-		if err := call("data"); !errors.Is(err, mpreg.NotFound) {
+		if err := call("data"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("at a loc that no node has: %v", err)
 		}
 		must(t, s.SetResources("data"))
@@ -131,7 +131,7 @@ func TestWaitForOffers(t *testing.T) {
 		must(t, call("data"))
 		s.Unregister("late")
 		c.WaitConverged()
-		if err := call("gpu"); !errors.Is(err, mpreg.NotFound) {
+		if err := call("gpu"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("after Unregister: %v", err)
 		}
 	})
@@ -160,7 +160,7 @@ func TestTwoClusters(t *testing.T) {
 		second := mpregtest.NewCluster(t, 3)
 		know(t, first.Nodes()...)
 		know(t, second.Nodes()...)
-		if _, err := second.Client().Call(t.Context(), "where"); !errors.Is(err, mpreg.NotFound) {
+		if _, err := second.Client().Call(t.Context(), "where"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("a function of the other cluster: %v", err)
 		}
 	})

@@ -31,7 +31,7 @@ func TestTrafficFails(t *testing.T) {
 		registered *Model // registered under line's loc
 		want       string
 	}{
-		"no provider": {nil, `call through alone: mpreg: not_found: `},
+		"no provider": {nil, `call through alone: mpreg: unavailable: `},
 		"wrong value": {&Model{name: "line", intercept: 1, slope: 1}, `call through alone: predict(0) = {Value:1 Model:line Node:alone}, want 0 from model line`},
 		"wrong model": {&Model{name: "other", slope: 1}, `call through alone: predict(0) = {Value:0 Model:other Node:alone}, want 0 from model line`},
 	} {

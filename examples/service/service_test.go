@@ -50,7 +50,7 @@ func TestRegions(t *testing.T) {
 	if err := ordersIn("eu").Place(ctx, Order{1, "pen", 250}); err != nil {
 		t.Fatal(err)
 	}
-	for region, want := range map[string]error{"eu": nil, "us": ErrNoOrder, "asia": mpreg.NotFound} {
+	for region, want := range map[string]error{"eu": nil, "us": ErrNoOrder, "asia": mpreg.Unavailable} {
 		if _, err := ordersIn(region).Get(ctx, 1); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", region, err, want)
 		}

@@ -73,8 +73,8 @@ func TestOnlyCallableMembersProvide(t *testing.T) {
 		}
 		tried = append(tried, &want.Node)
 	}
-	if _, err := c.ChooseBuiltin(q, tried); !errors.Is(err, rpcerr.NotFound) {
-		t.Errorf("ChooseBuiltin = %v, want NotFound", err)
+	if _, err := c.ChooseBuiltin(q, tried); !errors.Is(err, rpcerr.Unavailable) {
+		t.Errorf("ChooseBuiltin = %v, want Unavailable", err)
 	}
 }
 

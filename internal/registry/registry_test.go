@@ -141,7 +141,7 @@ func TestLocalAddsResourcesAndBuiltins(t *testing.T) {
 	equal(t, "functions in the catalog", len(offers.Catalog().Functions), 1)
 }
 
-func TestNotFoundErrorNamesClosestOffer(t *testing.T) {
+func TestNoProviderErrorNamesClosestOffer(t *testing.T) {
 	err := NoProviderError("f", []string{"a", "b"}, [][]string{{"x"}, {"a", "y"}})
-	equal(t, "details", err.Details, map[string]any{"missing_locs": []string{"b"}, "closest_offer": []string{"a", "y"}})
+	equal(t, "details", err.Details, map[string]any{"missing_locs": []string{"b"}, "closest_offer": []string{"a", "y"}, "no_provider": true})
 }

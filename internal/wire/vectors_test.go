@@ -70,6 +70,7 @@ func vectors[V any](tb testing.TB, file string) []V {
 // equal compares values by codec and bytes, and treats nil as empty.
 var equal = cmp.Options{
 	cmpopts.EquateEmpty(),
+	cmpopts.IgnoreFields(wire.Request{}, "Ignored"), // an error for the sender, and no part of the message
 	cmp.Transformer("value", func(v codec.Value) string {
 		if l := wire.LeaseOf(v); l != nil {
 			return fmt.Sprintf("lease %+v", *l)

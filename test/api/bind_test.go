@@ -71,7 +71,7 @@ func TestBindErrors(t *testing.T) {
 	}
 	var missing func(context.Context) ([]int, error)
 	testkit.Must(t, mpreg.Bind(c, "nope", &missing)) // seen when it is called
-	if got, err := missing(t.Context()); !errors.Is(err, mpreg.NotFound) || got != nil {
+	if got, err := missing(t.Context()); !errors.Is(err, mpreg.Unavailable) || got != nil {
 		t.Errorf("an unknown function: %v, %v", got, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -66,8 +66,8 @@ func TestCallAll(t *testing.T) {
 				{[]mpreg.CallOption{mpreg.At("odd")}, []string{"node-1: at 1", "node-3: at 3"}},
 				{[]mpreg.CallOption{mpreg.At("even", "everywhere")}, []string{`node-2: mpreg: code 2001 at "node-2"`}},
 				{[]mpreg.CallOption{mpreg.OnNode("node-3")}, []string{"node-3: at 3"}},
-				{[]mpreg.CallOption{mpreg.At("none")}, []string{`: mpreg: not_found at ""`}},
-				{[]mpreg.CallOption{mpreg.OnNode("node-0")}, []string{`: mpreg: not_found at ""`}},
+				{[]mpreg.CallOption{mpreg.At("none")}, []string{`: mpreg: unavailable at ""`}},
+				{[]mpreg.CallOption{mpreg.OnNode("node-0")}, []string{`: mpreg: unavailable at ""`}},
 			} {
 				if diff := cmp.Diff(row.want, all(row.opts...)); diff != "" {
 					t.Errorf("%s: want -, got +:\n%s", name, diff)
@@ -138,7 +138,7 @@ func TestCallAllFails(t *testing.T) {
 		code   mpreg.Code
 		says   string
 	}{
-		{"an unknown function", t.Context(), c, "nope", "", mpreg.NotFound, "no node provides"},
+		{"an unknown function", t.Context(), c, "nope", "", mpreg.Unavailable, "no node provides"},
 		{"a context that has ended", ctx, c, "word", "", mpreg.Canceled, ""},
 		{"no node", t.Context(), nodetest.Connect(t, testkit.Nowhere), "word", "", mpreg.Unavailable, "cannot connect to"},
 		{"a value that does not fit", t.Context(), c, "word", "n", mpreg.InvalidArgument, "cannot decode result into int"},

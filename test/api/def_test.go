@@ -45,7 +45,7 @@ func TestDefForms(t *testing.T) {
 	if got, err := sum.Bind(c, mpreg.At("a"))(ctx, 1, 2, 3); got != 6 || err != nil {
 		t.Errorf("sum: %v, %v", got, err)
 	}
-	if _, err := sum.Bind(c, mpreg.At("b"))(ctx, 1); !errors.Is(err, mpreg.NotFound) {
+	if _, err := sum.Bind(c, mpreg.At("b"))(ctx, 1); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("sum at another loc: %v", err)
 	}
 	total := 0
@@ -261,8 +261,8 @@ func TestDefCheckCluster(t *testing.T) {
 					{mpreg.At("us"), ""},
 					{mpreg.At("eu", "host=a"), ""},
 					{mpreg.OnNode("a"), ""},
-					{mpreg.OnNode("d"), "not_found"},
-					{mpreg.At("mars"), "not_found"},
+					{mpreg.OnNode("d"), "unavailable"},
+					{mpreg.At("mars"), "unavailable"},
 				} {
 					if got := checkProblems(t, get.Check(t.Context(), c.With(test.opt))); got != test.want {
 						t.Errorf("through node %d: got %q, want %q", i, got, test.want)

@@ -115,7 +115,7 @@ func TestNotFoundTellsLostFunctions(t *testing.T) {
 		c.WaitConverged()
 		for fn, want := range map[string]any{"f1": true, "f2": nil} {
 			_, err := c.Node(0).Client().Call(t.Context(), fn)
-			if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Code != mpreg.NotFound || e.Details["lost"] != want {
+			if e, ok := errors.AsType[*mpreg.Error](err); !ok || e.Code != mpreg.Unavailable || e.Details["lost"] != want {
 				t.Errorf("%s: got %#v, want lost=%v", fn, err, want)
 			}
 		}

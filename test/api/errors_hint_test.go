@@ -77,7 +77,7 @@ func TestNotFoundOnNamedNodeText(t *testing.T) {
 			"nope":  `node "node-0" does not provide function "nope"`,
 		} {
 			_, err := client.Call(t.Context(), function)
-			if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable || e.Message != want {
 				t.Errorf("through %s: got %v, want %q", via.Name(), err, want)
 			}
 		}
@@ -196,7 +196,7 @@ func TestNotFoundOnNamedNodeWithEntryAuthorizer(t *testing.T) {
 	}, mpreg.WithEntryAuthorizer(func(context.Context, *mpreg.Invocation) error { return nil }))
 	_, err := nodetest.Connect(t, nodes[0].URL()).With(mpreg.OnNode("node-1"), mpreg.At("shard=1")).Call(t.Context(), "where")
 	want := `node "node-1" does not provide function "where" with locs ["shard=1"]`
-	if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound || e.Message != want {
+	if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable || e.Message != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

@@ -103,7 +103,7 @@ func TestNestedErrorIsPropagated(t *testing.T) {
 			cause              string // the original error in Details, as JSON
 		}{
 			{"pass", "coded", "out of paper", 2001, `{"code":2001,"details":{"command":"coded","executed":"yes","function":"coded","node":"n1"},"message":"out of paper"}`},
-			{"pass", "nope", `calling "nope" on node "n1": no node provides function "nope"`, mpreg.NotFound, `{"code":1001,"details":{"command":"nope","executed":"no","function":"nope","node":"n1"},"message":"no node provides function \"nope\""}`},
+			{"pass", "nope", `calling "nope" on node "n1": no node provides function "nope"`, mpreg.Unavailable, `{"code":1012,"details":{"command":"nope","executed":"no","function":"nope","no_provider":true,"node":"n1"},"message":"no node provides function \"nope\""}`},
 			{"wrap", "fail", `while indexing: boom (function "fail", node "n1", executed)`, mpreg.Failed, `{"code":1003,"details":{"command":"fail","executed":"yes","function":"fail","node":"n1"},"message":"boom"}`},
 		} {
 			_, err := c.Call(t.Context(), row.fn, row.inner)
@@ -153,8 +153,8 @@ func TestExecutedOfInterceptors(t *testing.T) {
 	testkit.Must(t, s.Register("pay", func() {}))
 	_, err := nodetest.Connect(t, s.URL()).Call(t.Context(), "pay")
 	var e *mpreg.Error
-	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedYes || e.Function != "pay" || e.Code != mpreg.NotFound {
-		t.Errorf("got %v, want executed yes, Function %q and not_found", err, "pay")
+	if !errors.As(err, &e) || e.Executed != mpreg.ExecutedYes || e.Function != "pay" || e.Code != mpreg.Unavailable {
+		t.Errorf("got %v, want executed yes, Function %q and unavailable", err, "pay")
 	}
 }
 

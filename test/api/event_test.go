@@ -58,7 +58,7 @@ func TestObserver(t *testing.T) {
 		},
 		{
 			testkit.Request(`{"name":"a","fun":"nope"}`),
-			`request_started; a nope started; a nope failed (not_found "a" "nope" no); request_ended (not_found "a" "nope" no)`,
+			`request_started; a nope started; a nope failed (unavailable "a" "nope" no); request_ended (unavailable "a" "nope" no)`,
 		},
 		{
 			testkit.Request(`{"name":"a","fun":"panic"}`),

@@ -240,7 +240,7 @@ func TestClientInterceptor(t *testing.T) {
 			}
 			inv.Headers["kind"] = fmt.Sprintf("call %q do %v", inv.Function, inv.Request != nil)
 			v, err := next(ctx, inv)
-			if errors.Is(err, mpreg.NotFound) {
+			if errors.Is(err, mpreg.Unavailable) {
 				return codec.Encode(codec.JSON{}, "nobody")
 			}
 			return v, err

@@ -52,7 +52,7 @@ func TestHTTPInputLetsSenderReadEarlyResponse(t *testing.T) {
 		"plain":                           {"first", "", "200 OK", true},
 		"100 Continue":                    {"first", expect, "200 OK", true},
 		"100 Continue, streamed response": {"ignore", expect + "Accept: application/x-ndjson\r\n", "200 OK", true},
-		"rejected before 100 Continue":    {"missing", expect, "404 Not Found", true},
+		"rejected before 100 Continue":    {"missing", expect, "503 Service Unavailable", true},
 		"complete body":                   {"all", expect + "Connection: close\r\n", "200 OK", false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -235,7 +235,7 @@ func TestHTTPInputIsReadOnDemand(t *testing.T) {
 	onHTTPInputPaths(t, func(t *testing.T, h *httpInput) {
 		h.register("first", func(body io.Reader, n int) (int, error) { return io.ReadFull(body, make([]byte, n)) })
 		for call, status := range map[string]int{
-			"PUT first?arg=0": 200, "PUT first?arg=x": 400, "PUT first?arg=1&timeout=x": 400, "PUT missing": 404, "POST missing": 404,
+			"PUT first?arg=0": 200, "PUT first?arg=x": 400, "PUT first?arg=1&timeout=x": 400, "PUT missing": 503, "POST missing": 503,
 		} {
 			var body countedBody
 			h.expect(status, "", call, typeOctets, &body, "Expect", "100-continue")

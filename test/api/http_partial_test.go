@@ -50,13 +50,13 @@ func TestRunByHTTPReportsPartialAnswers(t *testing.T) {
 	for _, row := range []struct{ path, request, header, body string }{
 		{"/run", completeRun, "", `{"n":[7]}`},
 		{"/run", partialRun, header, `{"n":[7,0]}`},
-		{"/call/size?each=shard=a*", "", "", `[7]`},
+		{"/call/size?each=shard=a*&require_shards=1", "", "", `[7]`},
 		{"/run?envelope=false", partialRun, header, `{"n":[7,0]}`},
 		{"/run?envelope", `{"cmds":[{"name":"a","fun":"echo","args":[1.0]}]}`, "", `{"results":{"a":1.0},"left_out":[],"shards":{}}`},
 		{"/run?envelope=true", completeRun, "", `{"results":{"n":[7]},"left_out":[],"shards":{"n":["shard=a"]}}`},
 		{"/run?envelope=true", partialRun, header, `{"results":{"n":[7,0]},"left_out":[` +
-			`{"name":"n","loc":"spare=*","error":{"code":1001,"name":"not_found","message":"no node provides function \"size\" with a loc matching \"spare=*\"",` +
-			`"details":{"command":"n","executed":"no","function":"size","node":"one"}}},` +
+			`{"name":"n","loc":"spare=*","error":{"code":1012,"name":"unavailable","message":"no node provides function \"size\" with a loc matching \"spare=*\"",` +
+			`"details":{"command":"n","executed":"no","function":"size","no_provider":true,"node":"one"}}},` +
 			`{"name":"n","loc":"shard=é","error":{"code":1003,"name":"failed","message":"disk error",` +
 			`"details":{"command":"n[shard=é]","executed":"yes","function":"size","node":"one"}}}],"shards":{"n":["shard=a","shard=é"]}}`},
 	} {

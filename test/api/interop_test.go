@@ -264,7 +264,7 @@ func interopUnknown(name string) interopCase {
 	return func(t *testing.T, register func(string, any), c *mpreg.Client) {
 		register("f", replyBlob)
 		_, err := c.Call(t.Context(), name, blobRequest{})
-		testkit.WantError(t, "upload", err, mpreg.NotFound, mpreg.ExecutedNo)
+		testkit.WantError(t, "upload", err, mpreg.Unavailable, mpreg.ExecutedNo)
 	}
 }
 

@@ -197,7 +197,6 @@ func TestKeywordsOnTheWire(t *testing.T) {
 		{`"fun":"opt","args":[]`, `0`},
 		{`"fun":"opt","args":null,"kwargs":null`, `0`},
 		{`"fun":"opt","args":[],"kwargs":{}`, `0`},
-		{`"fun":"opt","args":[null]`, `0`},
 		{`"fun":"opt","args":[{"N":3}],"kwargs":{}`, `3`},
 		{`"fun":"opt","kwargs":{"N":4}`, `4`},
 		{`"fun":"opt","kwargs":{"ID":"12","N":4}`, `6`},

@@ -1,10 +1,13 @@
 package mpreg_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gorilla/websocket"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -30,26 +33,31 @@ func loggingTo(log *testkit.Journal) mpregtest.Option {
 	return mpregtest.ServerOptions(func(int) []mpreg.ServerOption { return []mpreg.ServerOption{mpreg.WithLogger(log.Logger())} })
 }
 
-func TestResourceThatContradictsALocIsReported(t *testing.T) {
+func TestResourceThatContradictsALocIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var log testkit.Journal
-		s := mpregtest.NewCluster(t, 1, loggingTo(&log),
-			mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Resources = []string{"shard=1", "gpu"} }),
-			mpregtest.Setup(func(_ int, s *mpreg.Server) error { return s.Register("early", func() {}, "shard=0") }),
-		).Node(0).Server()
-		wantWarnings(t, &log, "registered at shard=0 also gets the calls for shard=1")
-
+		c := mpregtest.NewCluster(t, 1, mpregtest.Config(func(_ int, cfg *mpreg.Config) { cfg.Resources = []string{"shard=1", "gpu"} }))
+		s := c.Node(0).Server()
 		s.MustRegister("same", func() {}, "shard=1")
 		s.MustRegister("both", func() {}, "shard=1", "shard=2")
 		s.MustRegister("other keys", func() {}, "shards=2", "gpu=a100", "model=x")
-		wantWarnings(t, &log)
+		for want, err := range map[string]error{
+			"at shard=2, and would also get the calls for shard=1": s.Register("rows", func() {}, "shard=2"),
+			"at shard=3, and would also get the calls for shard=1": s.Replace("same", func() {}, "shard=3"),
+			"at model=x, and would also get the calls for model=y": s.SetResources("model=y"),
+		} {
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want an error with %q", err, want)
+			}
+		}
+		if _, err := s.Client().With(mpreg.At("gpu")).Call(t.Context(), "same"); err != nil {
+			t.Errorf("the refused resources have replaced the earlier ones: %v", err)
+		}
 
-		s.MustRegister("rows", func() {}, "shard=2")
-		s.MustRegister("columns", func() {}, "shard=2")
-		wantWarnings(t, &log, "registered at shard=2 also gets the calls for shard=1")
-
-		testkit.Must(t, s.SetResources("model=y"))
-		wantWarnings(t, &log, "registered at model=x also gets the calls for model=y")
+		w := testkit.DialWorker(t, c.Node(0).URL(), websocket.Dialer{NetDialContext: c.Dial})
+		w.Send(`{"role":"server","u":"h","server":{"what":"HELLO","offers":[{"fun":"rows","locs":["shard=2"]}]}}`)
+		if got := w.Receive().Text; !strings.Contains(got, "would also get the calls for shard=1") {
+			t.Errorf("a worker got %s, want a refusal", got)
+		}
 	})
 }
 

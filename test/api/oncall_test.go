@@ -65,7 +65,7 @@ func recentErrors(t *testing.T, s *mpreg.Server, function string) []mpreg.Reques
 
 func searchAll(t *testing.T, client *mpreg.Client, configure func(*mpreg.Command)) error {
 	r := mpreg.NewRequest()
-	configure(r.Add("search").AtEach("shard=*"))
+	configure(r.Add("search").AtEach("shard=*").RequireShards(2))
 	_, err := client.Do(t.Context(), r)
 	return err
 }

@@ -321,7 +321,7 @@ func TestResources(t *testing.T) {
 	c := s.Client()
 	where := func(locs ...string) string {
 		got, err := mpreg.Call[string](t.Context(), c.With(mpreg.At(locs...)), "where")
-		if err != nil && !errors.Is(err, mpreg.NotFound) {
+		if err != nil && !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("at %q: %v", locs, err)
 		}
 		return got
@@ -346,7 +346,7 @@ func TestResources(t *testing.T) {
 	}
 	_, err := c.With(mpreg.At("gpu", "room")).Call(t.Context(), "where")
 	var e *mpreg.Error
-	if !errors.As(err, &e) || e.Code != mpreg.NotFound || !strings.Contains(e.Message, `lacks ["gpu"]`) {
+	if !errors.As(err, &e) || e.Code != mpreg.Unavailable || !strings.Contains(e.Message, `lacks ["gpu"]`) {
 		t.Errorf("at the old resource: %v", err)
 	}
 	if err := s.SetResources("ok", ""); err == nil {

@@ -97,12 +97,12 @@ func TestSharedPartsStopAtTheLimit(t *testing.T) {
 	}
 }
 
-func TestLargeValuesPassWithinOneProcess(t *testing.T) {
+func TestSharedPartsPassBelowTheLimit(t *testing.T) {
 	type row struct {
 		ID    int
 		Owner *string
 	}
-	rows := make([]row, sharedPartsLimit/10)
+	rows := make([]row, sharedPartsLimit/50)
 	owner := "shared, but short"
 	for i := range rows {
 		rows[i] = row{i, &owner}

@@ -78,7 +78,7 @@ func TestStreamErrors(t *testing.T) {
 			}
 			pairs := 0
 			for v, err := range c.Stream(t.Context(), "nope") {
-				if pairs++; !errors.Is(err, mpreg.NotFound) || !v.IsNull() {
+				if pairs++; !errors.Is(err, mpreg.Unavailable) || !v.IsNull() {
 					t.Errorf("an unknown function: %v, %v", v, err)
 				}
 			}

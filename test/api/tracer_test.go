@@ -132,7 +132,9 @@ func TestTracer(t *testing.T) {
 
 	_, err = nodes[2].Client().Call(t.Context(), "calls")
 	testkit.Must(t, err)
-	if diff := cmp.Diff([]string{"/request calls@2", "/request calls@2/request two@2"}, s.tree(t)); diff != "" {
+	const outer = "/request calls@2/command calls@2"
+	want = []string{"/request calls@2", outer, outer + "/request two@2", outer + "/request two@2/command two@2"}
+	if diff := cmp.Diff(want, s.tree(t)); diff != "" {
 		t.Errorf("from within a node (-want +got):\n%s", diff)
 	}
 

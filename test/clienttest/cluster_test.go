@@ -24,7 +24,7 @@ caller ["ann",5]
 events ["started","finished"]
 broken [2001,"yes",2]
 add [1006,"no",null]
-nope [1001,"no",null]
+nope [1012,"no",null]
 canceled true
 large true
 restart true

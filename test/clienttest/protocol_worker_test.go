@@ -156,7 +156,7 @@ func checkWorkerUnregisters(t *testing.T, c *mpreg.Client) {
 	if diff := cmp.Diff([]any{"server-response", "GONE", nil}, gone); diff != "" || err != nil {
 		t.Errorf("withdraw: %v (-want +got):\n%s", err, diff)
 	}
-	if _, err := c.Call(t.Context(), "scale", []int{1}); !errors.Is(err, mpreg.NotFound) {
+	if _, err := c.Call(t.Context(), "scale", []int{1}); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("after it: %v", err)
 	}
 	if _, err := c.Call(t.Context(), "told"); err != nil {

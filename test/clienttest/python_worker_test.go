@@ -93,7 +93,7 @@ func TestPythonWorkerValuesAndErrors(t *testing.T) {
 				t.Errorf("%s%v: got %v, want code %d and executed %v", c.function, c.args, e, c.code, c.executed)
 			}
 		}
-		wantPythonWorkerResult(t, s.Client(), `[1001,4,9]`, "nested")
+		wantPythonWorkerResult(t, s.Client(), `[1012,4,9]`, "nested")
 
 		described, err := mpreg.Call[[]mpreg.Description](t.Context(), s.Client(), "mpreg.describe", "square")
 		testkit.Must(t, err)

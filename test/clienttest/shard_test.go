@@ -25,7 +25,7 @@ func TestShard(t *testing.T) {
 		}
 		for _, function := range functions {
 			r := mpreg.NewRequest()
-			each, single := r.Add(function).AtEach("shard=*"), r.Add(function).At("shard=1")
+			each, single := r.Add(function).AtEach("shard=*").RequireShards(1), r.Add(function).At("shard=1")
 			resp, err := client.Do(t.Context(), r)
 			testkit.Must(t, err)
 			shards, err := mpreg.Get[[][]string](resp, each)

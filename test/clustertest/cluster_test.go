@@ -53,7 +53,7 @@ func TestThreeNodes(t *testing.T) {
 	}
 
 	_, err = c.With(mpreg.At("dataset-9", "dataset-2")).Call(ctx, "rows")
-	if !errors.Is(err, mpreg.NotFound) || !strings.Contains(err.Error(), `lacks ["dataset-9"]`) || !strings.Contains(err.Error(), `closest match, registered with locs ["dataset-2"]`) {
+	if !errors.Is(err, mpreg.Unavailable) || !strings.Contains(err.Error(), `lacks ["dataset-9"]`) || !strings.Contains(err.Error(), `closest match, registered with locs ["dataset-2"]`) {
 		t.Errorf("a loc that no node has: %v", err)
 	}
 
@@ -68,7 +68,7 @@ func TestThreeNodes(t *testing.T) {
 	for _, s := range nodes {
 		testkit.Eventually(t, "late is gone from "+s.Name(), func() bool {
 			_, err := s.Client().Call(ctx, "late")
-			return errors.Is(err, mpreg.NotFound)
+			return errors.Is(err, mpreg.Unavailable)
 		})
 	}
 }

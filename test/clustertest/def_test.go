@@ -26,7 +26,7 @@ func TestCallAllAndCheckWaitForRoute(t *testing.T) {
 			c := mpregtest.NewCluster(t, 2)
 			time.AfterFunc(8*time.Second, func() { c.Node(1).Server().MustRegister("warm", func() {}) })
 			client := c.Node(0).Client(mpreg.WaitForRoute())
-			if err := use(t.Context(), client); !errors.Is(err, mpreg.NotFound) {
+			if err := use(t.Context(), client); !errors.Is(err, mpreg.Unavailable) {
 				t.Errorf("%s without a deadline: got %v, want not_found", name, err)
 			}
 			if err := use(t.Context(), client.With(mpreg.Timeout(time.Second))); !errors.Is(err, mpreg.DeadlineExceeded) {

@@ -84,7 +84,7 @@ func TestUnregisteredFunctionCostsNoRetryBudget(t *testing.T) {
 			})
 		}), mpregtest.ServerOptions(func(i int) []mpreg.ServerOption {
 			return []mpreg.ServerOption{mpreg.WithObserver(func(_ context.Context, e mpreg.Event) {
-				if i == 1 && e.Kind == mpreg.RequestEnded && errors.Is(e.Err, mpreg.NotFound) {
+				if i == 1 && e.Kind == mpreg.RequestEnded && errors.Is(e.Err, mpreg.Unavailable) {
 					sentBack.Add(1)
 				}
 			})}
@@ -137,7 +137,7 @@ func TestStaleRoutesEnd(t *testing.T) {
 			node.Server().Unregister("f") // the others don't know that yet
 		}
 		_, err := c.Node(0).Server().Client().Call(t.Context(), "f")
-		if !errors.Is(err, mpreg.NotFound) {
+		if !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("got %v, want not_found", err)
 		}
 		if n := requests.Load(); n > 1+4*5 {

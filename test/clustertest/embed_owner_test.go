@@ -264,7 +264,7 @@ func TestStoppedShardDiffersFromUnknownLoc(t *testing.T) {
 		c.WaitConverged()
 		for loc, lost := range map[string]any{"shard=1": true, "shard=2": true, "shard=3": true, "shard=4": nil, "shrad=2": nil} {
 			_, err := c.Node(0).Client().With(mpreg.At(loc)).Call(t.Context(), "get")
-			if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Code != mpreg.NotFound || e.Details["lost"] != lost {
+			if e, _ := errors.AsType[*mpreg.Error](err); e == nil || e.Code != mpreg.Unavailable || e.Details["lost"] != lost {
 				t.Errorf("%s: got %#v, want the detail lost to be %v", loc, e, lost)
 			}
 		}
@@ -287,7 +287,7 @@ func ownersOf(t *testing.T, s *mpreg.Server, key, n int) []mpreg.Provider {
 
 // TestNodeOwnsNoKeyUntilItHasJoined starts a node whose dials fail at once for some time.
 func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
-	for name, outage := range map[string]time.Duration{"joins late": time.Second, "stays alone": time.Hour} {
+	for name, outage := range map[string]time.Duration{"joins late": time.Second, "stays alone for long": 10 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newEmbeddedCluster(t, 3, registerWhere(mpreg.Sharded()))
@@ -300,6 +300,12 @@ func TestNodeOwnsNoKeyUntilItHasJoined(t *testing.T) {
 				})
 				if got := late.Status().Symptoms; len(got) != 1 || !strings.Contains(got[0].Cause, "refused") {
 					t.Errorf("got the symptoms %+v, want the seed's error", got)
+				}
+				if outage > time.Second {
+					testkit.Pass(outage - time.Minute)
+					_, err := late.Client().With(mpreg.Key(1)).Call(t.Context(), "where")
+					testkit.WantError(t, "a call on a node that has met no other", err, mpreg.Unavailable, mpreg.ExecutedNo)
+					testkit.Pass(3 * time.Minute)
 				}
 				first := placeKeys(t, late.Client())
 				testkit.Pass(time.Minute)
@@ -328,14 +334,13 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 	for name, tt := range map[string]struct {
 		status int
 		peers  []string
-		owns   bool
 	}{
 		"wrong path":              {status: 404},
 		"catch-all page":          {status: 200},
 		"redirect":                {status: 302},
 		"wrong middleware":        {status: 500, peers: self},
-		"first host with a node":  {status: 404, peers: self, owns: true},
-		"proxy without a backend": {status: 502, owns: true},
+		"first host with a node":  {status: 404, peers: self},
+		"proxy without a backend": {status: 502},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -349,12 +354,9 @@ func TestOwnershipIfSeedIsNoNode(t *testing.T) {
 					return near, nil
 				}
 				s := startOutside(t, newEmbeddedCluster(t, 1, registerWhere()), mpreg.Config{Peers: tt.peers}, dial)
-				if _, err := s.Client().With(mpreg.Key(1)).Call(t.Context(), "where"); tt.owns {
-					testkit.Must(t, err)
-				} else {
-					testkit.WantError(t, "a sharded call", err, mpreg.Unavailable, mpreg.ExecutedNo)
-				}
-				if owners, err := s.Owners(t.Context(), "where", "1", 1); (err == nil) != tt.owns {
+				_, err := s.Client().With(mpreg.Key(1)).Call(t.Context(), "where")
+				testkit.WantError(t, "a sharded call", err, mpreg.Unavailable, mpreg.ExecutedNo)
+				if owners, err := s.Owners(t.Context(), "where", "1", 1); err == nil {
 					t.Errorf("got the owners %v and the error %v", owners, err)
 				}
 				if !s.Status().Ready {

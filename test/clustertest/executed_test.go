@@ -49,7 +49,7 @@ func TestFanOutKeepsExecutedOfFailedCall(t *testing.T) {
 			}, shard)
 		}
 		r := mpreg.NewRequest()
-		r.Add("f").AtEach("shard=*")
+		r.Add("f").AtEach("shard=*").RequireShards(1)
 		_, err := c.Client().Do(t.Context(), r)
 		testkit.WantError(t, "fan-out whose function has failed", err, mpreg.Failed, mpreg.ExecutedYes)
 	})

@@ -34,7 +34,7 @@ func TestKilledNodeIsOutOfTheRoutes(t *testing.T) {
 			t.Errorf("a killed node's data: %v", err)
 		}
 		testkit.Pass(200 * time.Millisecond)
-		if _, err := there.Call(t.Context(), "rows"); !errors.Is(err, mpreg.NotFound) {
+		if _, err := there.Call(t.Context(), "rows"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("a dead node's data: %v", err)
 		}
 		c.Node(2).Restart()

@@ -52,7 +52,7 @@ func TestAtEach(t *testing.T) {
 		} {
 			calls.Store(0)
 			r := mpreg.NewRequest()
-			hits := r.Add("search", "go").At("text").AtEach(row.locs...)
+			hits := r.Add("search", "go").At("text").AtEach(row.locs...).RequireShards(1)
 			r.Return(hits)
 			second := r.Add("echo", hits.Field(1, 0))
 			all := r.Add("echos", hits, "end")
@@ -85,9 +85,11 @@ func TestAtEachWithoutShard(t *testing.T) {
 		c := sharded(t, 3, &calls)
 		for _, locs := range [][]string{{"shard=0", "shard=9"}, {"part=*"}, {}} {
 			r := mpreg.NewRequest()
-			r.Add("search", "go").AtEach(locs...)
+			if search := r.Add("search", "go").AtEach(locs...); len(locs) == 1 {
+				search.RequireShards(1)
+			}
 			_, err := c.Client().Do(t.Context(), r)
-			if e := nodetest.AsError(t, err); e.Code != mpreg.NotFound && (len(locs) > 0 || e.Code != mpreg.InvalidArgument) {
+			if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable && (len(locs) > 0 || e.Code != mpreg.InvalidArgument) {
 				t.Errorf("%v: %v", locs, err)
 			}
 		}
@@ -100,13 +102,13 @@ func TestAtEachWithoutShard(t *testing.T) {
 		if got := resp.Results["hits"].String(); got != `[["go in shard=0"],[],["go in shard=1"]]` {
 			t.Errorf("got %s, want %s", got, `[["go in shard=0"],[],["go in shard=1"]]`)
 		}
-		if got := resp.Missing(hits); !slices.Equal(got, []string{"shard=9"}) || !errors.Is(resp.Err(hits), mpreg.NotFound) {
+		if got := resp.Missing(hits); !slices.Equal(got, []string{"shard=9"}) || !errors.Is(resp.Err(hits), mpreg.Unavailable) {
 			t.Errorf("missing %v: %v", got, resp.Err(hits))
 		}
 		if got := resp.Results["some"].String(); got != `[["go in shard=2"]]` || !slices.Equal(resp.Missing(some), []string{"part=*"}) {
 			t.Errorf("some shards: %s, missing %v", got, resp.Missing(some))
 		}
-		if v, err := resp.Value(none); v.String() != "[]" || err != nil || !errors.Is(resp.Err(none), mpreg.NotFound) {
+		if v, err := resp.Value(none); v.String() != "[]" || err != nil || !errors.Is(resp.Err(none), mpreg.Unavailable) {
 			t.Errorf("no shard at all: %s, %v, %v", v, err, resp.Err(none))
 		}
 	})

@@ -92,15 +92,15 @@ func TestUnknownFunctionAtJoiningNode(t *testing.T) {
 	const latency = 20 * time.Millisecond
 	inBubble(t, "seed is up", func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(latency))
-		call(t, restart(t, c.Node(0)).Client(), mpreg.NotFound, time.Second)
-		call(t, c.Node(0).Server().Client(), mpreg.NotFound, 0)
+		call(t, restart(t, c.Node(0)).Client(), mpreg.Unavailable, time.Second)
+		call(t, c.Node(0).Server().Client(), mpreg.Unavailable, 0)
 	})
 	inBubble(t, "seed is down", func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(latency))
 		c.Node(1).Kill()
-		call(t, restart(t, c.Node(0)).Client(), mpreg.NotFound, 5*latency)
+		call(t, restart(t, c.Node(0)).Client(), mpreg.Unavailable, 5*latency)
 		testkit.Pass(time.Second)
-		call(t, c.Node(0).Server().Client(), mpreg.NotFound, 0)
+		call(t, c.Node(0).Server().Client(), mpreg.Unavailable, 0)
 	})
 	inBubble(t, "deadline comes first", func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.Latency(latency))

@@ -90,7 +90,7 @@ func TestWildcardDuringLongDrain(t *testing.T) {
 			testkit.Pass(time.Minute)
 			for i := range 2 {
 				r := mpreg.NewRequest()
-				shards := r.Add("search").AtEach("shard=*")
+				shards := r.Add("search").AtEach("shard=*").RequireShards(1)
 				response, err := c.Node(i).Server().Client().Do(t.Context(), r)
 				if err != nil {
 					t.Errorf("node %d, in minute %d of the drain: %v", i, minute, err)

@@ -70,11 +70,11 @@ func lookupCalls(ctx context.Context, entry, provider *mpreg.Server) []lookupCal
 		{"key", call("get", mpreg.Key("k")), nil},
 		{"prefer", call("get", mpreg.Prefer("us")), nil},
 		{"upload", post, nil},
-		{"unknown loc", call("get", mpreg.At("eu", "nowhere")), mpreg.NotFound},
-		{"unknown loc on node", call("get", mpreg.OnNode(provider.Name()), mpreg.At("nowhere")), mpreg.NotFound},
-		{"unknown function", call("nothing"), mpreg.NotFound},
-		{"dead shard", call("get", mpreg.At("shard1")), mpreg.NotFound},
-		{"never together", call("get", mpreg.At("eu", "cold")), mpreg.NotFound},
+		{"unknown loc", call("get", mpreg.At("eu", "nowhere")), mpreg.Unavailable},
+		{"unknown loc on node", call("get", mpreg.OnNode(provider.Name()), mpreg.At("nowhere")), mpreg.Unavailable},
+		{"unknown function", call("nothing"), mpreg.Unavailable},
+		{"dead shard", call("get", mpreg.At("shard1")), mpreg.Unavailable},
+		{"never together", call("get", mpreg.At("eu", "cold")), mpreg.Unavailable},
 	}
 }
 

@@ -22,7 +22,7 @@ func wantMissing(t *testing.T, nodes []*mpregtest.Node, missing, reason string, 
 	t.Helper()
 	for _, n := range nodes {
 		r := mpreg.NewRequest()
-		all := r.Add("shard").At(at...).AtEach("s=*")
+		all := r.Add("shard").At(at...).AtEach("s=*").Optional(0, "")
 		resp, err := n.Server().Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		if got := strings.Join(resp.Missing(all), " "); got != missing {
@@ -145,7 +145,9 @@ func TestShardOfExitedWorker(t *testing.T) {
 				_ = w.Conn.Close()
 				c.WaitConverged()
 				wantMissing(t, c.Nodes(), row.missing, "has exited")
-				testkit.Must(t, requireShards(t, c.Node(0), 1))
+				if err := requireShards(t, c.Node(0), 1); (err == nil) != (row.missing == "") {
+					t.Errorf("with a minimum of 1 shard: got %v, although %q is missing", err, row.missing)
+				}
 
 				stopNode(t, c, 4)
 				restartNode(t, c, 3)
@@ -233,8 +235,8 @@ func TestHealedPartitionLeavesNoReport(t *testing.T) {
 	})
 }
 
-// TestShardVanishesAfterMatch removes the middle shard while its call is on its way. The list closes the gap for every
-// kind of consumer, whether its results are inline or stay on their nodes.
+// TestShardVanishesAfterMatch removes the middle shard while its call is on its way. Every kind of
+// consumer gets the fallback in its place, whether its results are inline or stay on their nodes.
 func TestShardVanishesAfterMatch(t *testing.T) {
 	const latency = 50 * time.Millisecond
 	faults := map[string]func(*mpregtest.Node){
@@ -253,7 +255,7 @@ func TestShardVanishesAfterMatch(t *testing.T) {
 					return s.Register("shard", func(ctx context.Context) string { return strings.Repeat(ownShard(ctx), size) }, fmt.Sprint("s=", i))
 				}))
 				r := mpreg.NewRequest()
-				all := r.Add("shard").AtEach("s=*")
+				all := r.Add("shard").AtEach("s=*").Optional(0, "n/a")
 				r.Add("label", all.Each()).Named("labels")
 				r.Add("label", all.Field(1)).Named("second")
 				r.Add("count", all).Named("count")
@@ -264,7 +266,7 @@ func TestShardVanishesAfterMatch(t *testing.T) {
 				testkit.Must(t, got.Err)
 				resp := got.Value
 				summary := fmt.Sprint(resp.Results["labels"], resp.Results["second"], resp.Results["count"], resp.Missing(all), resp.ShardsOf(all))
-				if want := `["s=1","s=3"] "s=3" 2 [s=2] [s=1 s=3]`; summary != want {
+				if want := `["s=1","n/a","s=3"] "n/a" 3 [s=2] [s=1 s=2 s=3]`; summary != want {
 					t.Errorf("got %s, want %s", summary, want)
 				}
 			})
@@ -275,17 +277,17 @@ func TestShardVanishesAfterMatch(t *testing.T) {
 // TestVanishedShardThatWasNeeded checks that a named, required or only shard still fails its request.
 func TestVanishedShardThatWasNeeded(t *testing.T) {
 	for name, fanOut := range map[string]func(*mpreg.Command){
-		"named":    func(c *mpreg.Command) { c.AtEach("s=*", "s=1") },
+		"named":    func(c *mpreg.Command) { c.AtEach("s=0", "s=1") },
 		"required": func(c *mpreg.Command) { c.AtEach("s=*").RequireShards(1) },
-		"only":     func(c *mpreg.Command) { c.AtEach("s=1*") },
+		"only":     func(c *mpreg.Command) { c.AtEach("s=1*").RequireShards(1) },
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			c := shardedBy(t, []string{"s=0"}, []string{"s=1"})
 			r := mpreg.NewRequest()
 			fanOut(r.Add("shard"))
 			c.Node(1).Server().Unregister("shard") // announced only after a millisecond
-			if _, err := c.Node(0).Server().Client().Do(t.Context(), r); !errors.Is(err, mpreg.NotFound) {
-				t.Errorf("got %v, want not_found", err)
+			if _, err := c.Node(0).Server().Client().Do(t.Context(), r); !errors.Is(err, mpreg.Unavailable) {
+				t.Errorf("got %v, want unavailable", err)
 			}
 		})
 	}

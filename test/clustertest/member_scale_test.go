@@ -214,7 +214,7 @@ func TestFirstFanOutsIncludeDeferredSeeds(t *testing.T) {
 		},
 		"wildcard": func(t *testing.T, c *mpreg.Client) int {
 			r := mpreg.NewRequest()
-			shards := r.Add("all").AtEach("shard=*")
+			shards := r.Add("all").AtEach("shard=*").RequireShards(1)
 			response, err := c.Do(t.Context(), r)
 			testkit.Must(t, err)
 			results, err := mpreg.Get[[]int](response, shards)

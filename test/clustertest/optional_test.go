@@ -84,7 +84,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestUsedByOptional: what only optional commands use is optional, too, and what others use is not.
+// TestUsedByOptional: a command that only optional commands use is not optional itself.
 func TestUsedByOptional(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
@@ -94,21 +94,16 @@ func TestUsedByOptional(t *testing.T) {
 		r := mpreg.NewRequest()
 		profile := r.Add("fail").Named("profile")
 		scores := r.Add("echo", profile).Named("scores")
-		ads := r.Add("echos", scores, "ads").Optional(0, map[string]int{"count": 0}).Named("ads")
-		r.Add("echos", ads.Field("count"), ads.Field("first", "url"), ads).Named("page")
+		ads := r.Add("echos", scores, "ads").Optional(0, nil).Named("ads")
+		r.Add("echos", profile.Field("first", "url"), ads.Field(1), profile.Field("id")).Optional(0, nil).Named("page")
+		_, err := c.Client().Do(t.Context(), r)
+		testkit.WantError(t, "a request with a failed input", err, mpreg.Failed, mpreg.ExecutedYes)
+
+		profile.Optional(0, map[string]int{})
 		resp, err := c.Client().Do(t.Context(), r)
 		testkit.Must(t, err)
-		if got := resp.Results["page"].String(); got != `[0,null,{"count":0}]` {
-			t.Errorf("got %s, want %s", got, `[0,null,{"count":0}]`)
-		}
-		for _, cmd := range []*mpreg.Command{profile, scores, ads} {
-			if e := nodetest.AsError(t, resp.Err(cmd)); e.Code != mpreg.Failed || (e.Executed == mpreg.ExecutedYes) != (cmd == profile) {
-				t.Errorf("%v", e)
-			}
-		}
-		r.Return(profile)
-		if _, err := c.Client().Do(t.Context(), r); !errors.Is(err, mpreg.Failed) {
-			t.Errorf("the caller wants the result that is missing: %v", err)
+		if got, want := resp.Results["page"].String(), `[null,"ads",null]`; got != want || len(resp.LeftOut) != 1 {
+			t.Errorf("got %s without %v, want %s without the profile", got, resp.LeftOut, want)
 		}
 	})
 }

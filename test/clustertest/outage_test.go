@@ -10,6 +10,7 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
+	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
@@ -59,8 +60,8 @@ func TestOutageDiffersFromMissingRecord(t *testing.T) {
 					t.Helper()
 					for _, client := range []*mpreg.Client{c.Node(0).Client(), c.Node(0).Server().Client()} {
 						for way, err := range showErrors(t.Context(), client) {
-							if !errors.Is(err, mpreg.NotFound) || errors.Is(err, mpreg.Unavailable) != wantOutage {
-								t.Errorf("%s: got %v, want NotFound that matches Unavailable: %t", way, err, wantOutage)
+							if errors.Is(err, mpreg.NotFound) == wantOutage || errors.Is(err, mpreg.Unavailable) != wantOutage {
+								t.Errorf("%s: got %v, want Unavailable instead of NotFound: %t", way, err, wantOutage)
 							}
 							if got := mpreg.HTTPStatus(err); got != wantStatus {
 								t.Errorf("%s: got status %d, want %d", way, got, wantStatus)
@@ -72,29 +73,11 @@ func TestOutageDiffersFromMissingRecord(t *testing.T) {
 				end(t, c.Node(2))
 				c.WaitConverged()
 				expect(true, http.StatusServiceUnavailable)
-				if _, err := c.Node(0).Client().Call(t.Context(), "misspelled"); errors.Is(err, mpreg.Unavailable) {
-					t.Errorf("a function that never had a provider matches Unavailable: %v", err)
+				_, err := c.Node(0).Client().Call(t.Context(), "misspelled")
+				if e := nodetest.AsError(t, err); e.Code != mpreg.Unavailable || e.Details["no_provider"] != true || e.Details["lost"] != nil {
+					t.Errorf("a function that never had a provider: got %v with %v", err, e.Details)
 				}
 			})
 		})
 	}
-}
-
-// The error of a failed input has that input's code, which is also the code for a shard without a provider.
-func TestFailedInputIsNoMissingShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newEmbeddedCluster(t, 3, registerShowService)
-		c.Node(0).Server().MustRegister("search", func(any) int { return 1 }, "shard=0")
-		r := mpreg.NewRequest()
-		hits := r.Add("search", r.Add("show")).AtEach("shard=*")
-		r.Add("echo", hits).Optional(0, "fallback")
-		resp, err := c.Node(0).Client().Do(t.Context(), r)
-		testkit.Must(t, err)
-		if err := resp.Err(hits); !errors.Is(err, mpreg.NotFound) {
-			t.Errorf("got %v, want the error of the input", err)
-		}
-		if got := c.Node(0).Server().Status().MissingShards; got != 0 {
-			t.Errorf("got %d missing shards, want none", got)
-		}
-	})
 }

@@ -45,7 +45,11 @@ func preferred(t *testing.T, c *mpregtest.Cluster, zone string) map[string]int {
 // TestPrefer: calls run at the preferred loc, whichever node is asked, and elsewhere if no node there is up.
 func TestPrefer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := whereabouts(t, 4, func(i int) []string { return []string{[]string{"zone=a", "zone=b"}[i%2]} })
+		c := whereabouts(t, 4, nowhere)
+		for i, node := range c.Nodes() {
+			testkit.Must(t, node.Server().SetResources([]string{"zone=a", "zone=b"}[i%2]))
+		}
+		c.WaitConverged()
 		if seen := preferred(t, c, "zone=b"); len(seen) != 2 || seen["node-1"] == 0 || seen["node-3"] == 0 {
 			t.Errorf("zone b: %v", seen)
 		}
@@ -225,7 +229,8 @@ func TestExplain(t *testing.T) {
 			if i == 1 {
 				testkit.Must(t, s.Register("gpu", f, "gpu"))
 			}
-			return s.Register("any", f, fmt.Sprint("zone=", i))
+			s.MustRegister("any", f)
+			return s.SetResources(fmt.Sprint("zone=", i))
 		}))
 		c.WaitConverged()
 		r := mpreg.NewRequest()
@@ -235,7 +240,8 @@ func TestExplain(t *testing.T) {
 		r.Add("any").Key(first).Named("by result")
 		r.Add("echo")
 		r.Add("none")
-		r.Add("any").AtEach("zone=*").Named("each")
+		r.Add("any").AtResult("zone", first).Named("located")
+		r.Add("any").AtEach("zone=*").RequireShards(1).Named("each")
 		got, err := c.Client().Explain(t.Context(), r)
 		testkit.Must(t, err)
 		keyed, err := c.Client().Explain(t.Context(), r)
@@ -247,6 +253,7 @@ func TestExplain(t *testing.T) {
 			{Command: "by result", Function: "any", After: []string{"gpu"}, Why: "key affinity; the key comes from another command's result", Others: []string{"node-0", "node-1", "node-2"}},
 			{Command: "echo", Function: "echo", Node: "node-0", Why: "built-in function, available on every node", Others: []string{"node-1", "node-2"}},
 			{Command: "none", Function: "none", Why: got[5].Why},
+			{Command: "located", Function: "any", After: []string{"gpu"}, Why: `a loc comes from the result of "gpu"`, Others: []string{"node-0", "node-1", "node-2"}},
 		}
 		for i := range 3 {
 			zone := fmt.Sprint("zone=", i)

@@ -99,7 +99,7 @@ func TestWideRequestsSurviveDeparture(t *testing.T) {
 					for range row.requests {
 						wg.Go(func() {
 							r := mpreg.NewRequest()
-							r.Add("f").AtEach("shard=*")
+							r.Add("f").AtEach("shard=*").RequireShards(1)
 							if _, err := client.Do(t.Context(), r); err != nil {
 								t.Error(err)
 							}

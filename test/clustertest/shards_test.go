@@ -33,7 +33,7 @@ func shardedBy(t *testing.T, shards ...[]string) *mpregtest.Cluster {
 func wantShards(t *testing.T, c *mpregtest.Cluster, want, missing []string, at ...string) {
 	t.Helper()
 	r := mpreg.NewRequest()
-	all := r.Add("shard").At(at...).AtEach("s=*")
+	all := r.Add("shard").At(at...).AtEach("s=*").Optional(0, "")
 	resp, err := c.Node(0).Client().Do(t.Context(), r)
 	testkit.Must(t, err)
 	got, err := mpreg.Get[[]string](resp, all)
@@ -173,7 +173,7 @@ func TestWildcardOnJoiningNode(t *testing.T) {
 				last.Restart()
 				testkit.Pass(delay)
 				r := mpreg.NewRequest()
-				all := r.Add("shard").AtEach("s=*")
+				all := r.Add("shard").AtEach("s=*").RequireShards(1)
 				resp, err := last.Server().Client().Do(t.Context(), r)
 				testkit.Must(t, err)
 				if got := resp.ShardsOf(all); len(got) != nodes {
@@ -195,7 +195,7 @@ func TestShardIsLastLoc(t *testing.T) {
 				fmt.Sprint("s=", i), fmt.Sprint("s=", i+2), "text", "zone=a")
 		}))
 		r := mpreg.NewRequest()
-		all := r.Add("shard").At("text").AtEach("s=*").Prefer("zone=a")
+		all := r.Add("shard").At("text").AtEach("s=*").RequireShards(1).Prefer("zone=a")
 		named := r.Add("shard").At("s=1", "text").AtEach("s=1")
 		plain := r.Add("shard").At("s=1")
 		resp, err := c.Node(0).Client().Do(t.Context(), r)
@@ -218,7 +218,7 @@ func TestLevelsOfFanOut(t *testing.T) {
 			return s.Register("shard", func(ctx context.Context) string { testkit.Pass(time.Second); return ownShard(ctx) }, "s=0", "s=1")
 		}))
 		r := mpreg.NewRequest().ReturnIntermediate().IncludeSummary()
-		r.Add("echo", r.Add("shard").AtEach("s=*").Field(1))
+		r.Add("echo", r.Add("shard").AtEach("s=*").RequireShards(1).Field(1))
 		resp, err := c.Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		var got []string

@@ -96,7 +96,7 @@ func partitionedFor(t *testing.T, d time.Duration, n int, group ...int) *tracked
 func TestLongPartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := partitionedFor(t, 12*time.Minute, 4, 0, 1)
-		cl.wantCode("remtoe", mpreg.NotFound)
+		cl.wantCode("remtoe", mpreg.Unavailable)
 		testkit.Pass(time.Minute)
 		if cl.dialCount() != 1 {
 			t.Errorf("%d dials for a mistyped name", cl.dialCount())
@@ -154,7 +154,7 @@ func TestOutageDoesNotMoveClient(t *testing.T) {
 		c.Node(2).Kill()
 		c.WaitConverged()
 		for range 100 {
-			cl.wantCode("remote", mpreg.NotFound)
+			cl.wantCode("remote", mpreg.Unavailable)
 			testkit.Pass(time.Second)
 		}
 		if cl.node() != 0 || cl.dialCount() > 8 {
@@ -206,7 +206,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		c := newSteeringCluster(t, 3)
 		cl := c.client(c.urls(0, 1, 2))
 		for range 100 {
-			cl.wantCode("remtoe", mpreg.NotFound)
+			cl.wantCode("remtoe", mpreg.Unavailable)
 			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
@@ -227,7 +227,7 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 		c := newSteeringCluster(t, 3, unjoined(1), mpregtest.NoWait())
 		cl := c.client(c.urls(0))
 		for range 100 {
-			cl.wantCode("remote", mpreg.NotFound)
+			cl.wantCode("remote", mpreg.Unavailable)
 			testkit.Pass(time.Second)
 		}
 		if cl.dialCount() != 1 {
@@ -238,6 +238,27 @@ func TestClientStaysIfMovingCannotHelp(t *testing.T) {
 
 // TestAllNodesCutOff mixes calls that work anywhere with calls that work nowhere. The latter get the node's real error, and
 // do not keep the client moving.
+func TestCallResumesWithItsNode(t *testing.T) {
+	const outage = 6 * time.Second
+	for range 12 { // the node reads its connections in a random order
+		synctest.Test(t, func(t *testing.T) {
+			c := mpregtest.NewCluster(t, 3, mpregtest.Latency(time.Millisecond))
+			c.Node(1).Server().MustRegister("pay", func() {})
+			c.WaitConverged()
+			client := c.Client().With(mpreg.Timeout(time.Minute))
+			testkit.Must(t, failureOf(client.Call(t.Context(), "pay")))
+			c.Node(0).Freeze()
+			time.AfterFunc(outage, c.Node(0).Thaw)
+			start := time.Now()
+			testkit.Must(t, failureOf(client.Call(t.Context(), "pay")))
+			if late := time.Since(start) - outage; late > 2*time.Second { // of fake time
+				t.Errorf("the call ended %v after its node was back", late)
+			}
+			testkit.Pass(outage)
+		})
+	}
+}
+
 func TestAllNodesCutOff(t *testing.T) {
 	for _, urls := range []string{"ws://node-0,ws://node-1,ws://node-2", balancerURL} {
 		inBubble(t, urls, func(t *testing.T) {
@@ -247,7 +268,7 @@ func TestAllNodesCutOff(t *testing.T) {
 			var nodes []int
 			for range 100 {
 				cl.mustCall("work", 0)
-				cl.wantCode("missing", mpreg.NotFound)
+				cl.wantCode("missing", mpreg.Unavailable)
 				testkit.Pass(3 * time.Second)
 				nodes = append(nodes, cl.node())
 			}

@@ -184,6 +184,29 @@ func TestPathThatDropsLargePackets(t *testing.T) {
 	}
 }
 
+// TestRelayedCallSurvivesItsRelay: the error of a relay is no error of the provider, although there is a direct link too.
+func TestRelayedCallSurvivesItsRelay(t *testing.T) {
+	for name, fault := range map[string]func(*stuckRig){
+		"crash": func(r *stuckRig) { r.Node(2).Kill() },
+		"stop":  func(r *stuckRig) { _ = r.Node(2).Stop() },
+		"cut":   func(r *stuckRig) { r.Cut(2, 1) },
+	} {
+		stuckTrials(t, name, 3, func(r *stuckRig) {
+			for range 2 {
+				hook.MakeStuck(r.Cluster, 0, 1, 0)
+				testkit.Must(r.t, r.call(0, 0, time.Minute))
+				testkit.Pass(5 * time.Second)
+				testkit.Must(r.t, r.call(0, 0, time.Minute))
+			}
+			if r.isDirect() {
+				r.t.Fatal("calls take no relay")
+			}
+			time.AfterFunc(time.Second, func() { fault(r) })
+			testkit.Must(r.t, r.call(40*time.Second, 0, 5*time.Minute)) // longer than the relay's DrainTimeout
+		})
+	}
+}
+
 // TestStuckConnectionsWarnOnce keeps a path faulty for over an hour, after which other warnings are repeated.
 func TestStuckConnectionsWarnOnce(t *testing.T) {
 	testkit.Slow(t)

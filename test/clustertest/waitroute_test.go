@@ -43,7 +43,7 @@ func TestWaitForRoute(t *testing.T) {
 						client = c.Node(0).Client()
 					}
 					client = client.With(mpreg.At(row.locs...))
-					if _, err := client.Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+					if _, err := client.Call(t.Context(), "f"); !errors.Is(err, mpreg.Unavailable) {
 						t.Fatalf("without the option: %v", err)
 					}
 					type result struct {

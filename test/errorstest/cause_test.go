@@ -38,7 +38,7 @@ func TestUnwrap(t *testing.T) {
 	}
 }
 
-// TestUnregisteredErrors checks that they still match only in the same process, even next to
+// TestUnregisteredErrors checks that they do not match in the same process either, even next to
 // registered ones.
 func TestUnregisteredErrors(t *testing.T) {
 	s := nodetest.Serve(t, mpreg.Config{})
@@ -48,14 +48,14 @@ func TestUnregisteredErrors(t *testing.T) {
 	s.MustRegister("recoded", func() error { return mpreg.Errorf(3002, "%w", errMiss) })
 	for c, inProcess := range map[*mpreg.Client]bool{s.Client(): true, nodetest.Connect(t, s.URL()): false} {
 		_, err := c.Call(t.Context(), "plain")
-		if e := nodetest.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || (e.Unwrap() == errUnlisted) != inProcess {
+		if e := nodetest.AsError(t, err); e.Code != mpreg.Failed || e.Details != nil || e.Unwrap() != nil {
 			t.Errorf("in process %v: %v has the cause %v and the details %v", inProcess, e, e.Unwrap(), e.Details)
 		}
 		_, err = c.Call(t.Context(), "mixed")
-		if got, _ := errors.AsType[*net.AddrError](err); errors.Is(err, errUnlisted) != inProcess || (got == local) != inProcess {
+		if got, _ := errors.AsType[*net.AddrError](err); errors.Is(err, errUnlisted) || got != nil || !errors.Is(err, mpreg.Code(2002)) {
 			t.Errorf("in process %v: %v", inProcess, err)
 		}
-		if _, err = c.Call(t.Context(), "recoded"); errors.Is(err, errMiss.Code) != inProcess {
+		if _, err = c.Call(t.Context(), "recoded"); errors.Is(err, errMiss.Code) {
 			t.Errorf("in process %v: %v", inProcess, err)
 		}
 	}

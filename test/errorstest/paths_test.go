@@ -177,6 +177,7 @@ func newCluster(t *testing.T, opts ...mpreg.ServerOption) *mpregtest.Cluster {
 	return mpregtest.NewCluster(t, 3, options, mpregtest.Setup(func(i int, s *mpreg.Server) error {
 		s.MustRegister("nest", nest)
 		if i > 0 {
+			s.MustRegister("fail", fail)
 			s.MustRegister("fail", fail, fmt.Sprint("shard=", i))
 			s.MustRegister("fail after item", failAfterItem)
 			s.MustRegister("fail slowly", mpreg.Func(func(name string) error {

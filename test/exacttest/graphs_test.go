@@ -250,7 +250,7 @@ func (b *builder[T]) one(depth int) (e expression[T]) {
 		literal := Pack[T]{Head: Head[T]{valueOf[T](seed)}}
 		return expression[T]{b.unpack(b.request, literal).Put("rest", list.arg.(*mpreg.Command)), valueOf[T](seed), list.err}
 	default:
-		e.arg = b.make(b.request, seed).AtEach("shard=*").Field(1)
+		e.arg = b.make(b.request, seed).AtEach("shard=*").RequireShards(1).Field(1)
 		e.value, e.err = b.direct.Make(b.ctx, seed)
 	}
 	return e
@@ -289,7 +289,7 @@ func (b *builder[T]) command(depth int) (e expression[[]T]) {
 		e.arg = b.watch(b.request, seed)
 		e.value, e.err = b.direct.Drain(b.ctx, b.direct.Watch(b.ctx, seed))
 	case 2:
-		return expression[[]T]{b.make(b.request, seed).AtEach("shard=*"), []T{valueOf[T](seed), valueOf[T](seed)}, failureOf(seed)}
+		return expression[[]T]{b.make(b.request, seed).AtEach("shard=*").RequireShards(1), []T{valueOf[T](seed), valueOf[T](seed)}, failureOf(seed)}
 	case 3:
 		e = b.many(depth - 1)
 		e.arg = b.merge(b.request, e.arg)

@@ -47,7 +47,7 @@ var engineParts = []importRule{
 // mechanisms know nothing about a node, so each can be understood and tested alone. A mechanism may import only the
 // packages in its rule, which must be below it in this list.
 var mechanisms = []importRule{
-	{"rpc", []string{"bulk", "codec", "flow", "link", "poison", "rpcerr", "wire", "wire/cborext", "wire/chunk"}},
+	{"rpc", []string{"bulk", "codec", "flow", "generated", "link", "poison", "rpcerr", "wire", "wire/cborext", "wire/chunk"}},
 	{"link", []string{"bulk", "jsontext", "poison", "redact", "sockerr", "wire"}},
 	{"flow", nil},
 	{"gossip", []string{"wire"}},
@@ -70,7 +70,7 @@ var mechanisms = []importRule{
 	{"config/tlsfile", []string{"health", "textfile"}},
 	{"config/dotenv", []string{"textfile"}},
 	{"wire/chunk", []string{"bulk", "codec", "wire"}},
-	{"wire", []string{"bulk", "cborhead", "codec", "generated", "jsontext", "jsontext/packed", "poison", "rpcerr", "wire/cborext"}},
+	{"wire", []string{"bulk", "cborhead", "codec", "generated", "jsontext", "jsontext/packed", "nearest", "poison", "rpcerr", "wire/cborext"}},
 	{"rpcerr/verdict", []string{"rpcerr"}},
 	{"rpcerr", nil},
 	{"traits", []string{"codec", "hook/protohook", "marshaler", "typemap"}},

@@ -50,7 +50,7 @@ func TestMirrors(t *testing.T) {
 
 // internalOnly has the fields of mirrors that never leave the library, as [outline] lists them.
 var internalOnly = map[string][]string{
-	"Error":    {"executedomitted "},                               // only the encoders read it
+	"Error":    {"executedomitted ", "privatecause "},              // only the encoders and the export read them
 	"Activity": {`runoutcomes json:"-"`, `erroroutcomes json:"-"`}, // only the node's own monitor reads them
 }
 

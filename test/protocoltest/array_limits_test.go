@@ -61,7 +61,7 @@ func TestArrayResultsStopAtTheMessageLimit(t *testing.T) {
 		{"/run", `{"cmds":[` + one + `]}`, 1, fittingRows, `200 OK {"a":[[200],[200],`},
 		{"/run", `{"cmds":[` + two + `]}`, 2, fittingRows, tooLarge},
 		{"/run", `{"refs":"strict","cmds":[{"name":"a","fun":"f","at_each":["x","y"]}]}`, 2, fittingRows, "fan-out exceed the limit"},
-		{"/run", `{"cmds":[` + one + `,{"name":"b","fun":"f","args":[["a"]]}]}`, 1, 8 * fittingRows, `"limit":"value_bytes"`},
+		{"/run", `{"refs":"strict","cmds":[` + one + `,{"name":"b","fun":"f","args":[[null]],"refs":{"/args/0/0":["a"]}}]}`, 1, 8 * fittingRows, `"limit":"value_bytes"`},
 	} {
 		response := testkit.Later(func() (string, error) { return post(t.Context(), s, c.path, "application/json", c.body) })
 		for range c.calls {

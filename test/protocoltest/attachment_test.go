@@ -255,7 +255,7 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 		worker.answer(worker.expect(`"args":[null]`, "/args/0", "fb7ff0000000000000"), cborMatrix)
 		testkit.Must(t, testkit.Within(t, "the result", infinite).Err)
 
-		plain := testkit.Dial(t, entry.URL(), websocket.Dialer{Subprotocols: []string{"mpreg"}})
+		plain := testkit.Dial(t, entry.URL(), websocket.Dialer{})
 		plain.Send(`{"role":"rpc","u":"7","accept":"cbor","cmds":[{"name":"a","fun":"f"}]}`)
 		worker.answer(worker.read(), cborMatrix)
 		if got := plain.Receive(); string(got.R["a"]) != "[[1.0,2.0],[3.0,4.0]]" {

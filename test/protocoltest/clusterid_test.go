@@ -70,7 +70,7 @@ func (f *foreigner) alone(t testing.TB, other string) {
 	if n := len(f.node.Members()); n != 1 {
 		t.Errorf("%s has %d members", f.node.Name(), n)
 	}
-	if _, err := f.node.Client().Call(t.Context(), "of-"+other); !errors.Is(err, mpreg.NotFound) {
+	if _, err := f.node.Client().Call(t.Context(), "of-"+other); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a function of the other cluster: %v", err)
 	}
 	if logged := f.log.Take(); len(logged) != 1 {

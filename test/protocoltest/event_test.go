@@ -88,7 +88,7 @@ func TestJSONEvents(t *testing.T) {
 	}
 	want := []string{
 		"rpc-event 5 a add started 0 true", "rpc-event 5 a add finished 2 true",
-		"rpc-event 5 b nope started 0 false", "rpc-event 5 b nope failed 0 false 1001",
+		"rpc-event 5 b nope started 0 false", "rpc-event 5 b nope failed 0 false 1012",
 	}
 	if diff := cmp.Diff(want, told); diff != "" {
 		t.Error(diff)

@@ -77,7 +77,7 @@ func TestNoNewCallsAfterGoaway(t *testing.T) {
 	testkit.Eventually(t, "one link", func() bool { return nodetest.Status(t, s).Links == 1 })
 	testkit.Eventually(t, "the node is out of the routes", func() bool {
 		_, err := s.Client().Call(t.Context(), "far")
-		return errors.Is(err, mpreg.NotFound) && nodetest.StateAt(s, "A") == mpreg.MemberDead
+		return errors.Is(err, mpreg.Unavailable) && nodetest.StateAt(s, "A") == mpreg.MemberDead
 	})
 	cancel()
 	<-call

@@ -60,7 +60,7 @@ func TestIDTaken(t *testing.T) {
 	if n := len(s.Members()); n != 2 || incarnationOf(s, "A") != 1000 {
 		t.Errorf("members: %+v", s.Members())
 	}
-	if _, err := s.Client().Call(t.Context(), "stolen"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := s.Client().Call(t.Context(), "stolen"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a function of the refused node: %v", err)
 	}
 	respondToCall(t, s, first, "far")
@@ -89,7 +89,7 @@ func TestNodeRestarted(t *testing.T) {
 	if n := len(s.Members()); n != 2 || incarnationOf(s, "A") != 1001 {
 		t.Errorf("members: %+v", s.Members())
 	}
-	if _, err := s.Client().Call(t.Context(), "old"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := s.Client().Call(t.Context(), "old"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a function of the old process: %v", err)
 	}
 	respondToCall(t, s, renewed, "far")
@@ -111,11 +111,11 @@ func TestMemberGone(t *testing.T) {
 		e.Node != "node A" || e.Function != "far" {
 		t.Errorf("got %#v", got.Err)
 	}
-	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.NotFound) && nodetest.AsError(t, err).Executed != mpreg.ExecutedNo {
+	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.Unavailable) && nodetest.AsError(t, err).Executed != mpreg.ExecutedNo {
 		t.Errorf("its function: %v", err)
 	}
 	testkit.Eventually(t, "the node is dead", func() bool { return nodetest.StateAt(s, "A") == mpreg.MemberDead })
-	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := s.Client().Call(t.Context(), "far"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("its function: %v", err)
 	}
 }

@@ -111,6 +111,9 @@ func TestBadMessages(t *testing.T) {
 			if e.cbor && row.name == "a cycle" {
 				continue // it is found by names, which work only for values in JSON
 			}
+			if !e.json && row.code == mpreg.NotFound { // only the clients of the original mpreg get that code
+				row.code = mpreg.Unavailable
+			}
 			t.Run(e.name+"/"+row.name, func(t *testing.T) { row.check(t, e.ask(t, row.message), e.node, 0) })
 		}
 		for _, row := range badCalls() {
@@ -182,7 +185,7 @@ func goBadCalls() []badCall {
 		{"a handler that panics", "panic", nil, mpreg.Internal, mpreg.ExecutedYes, atFunction},
 		{"a handler that fails", "fail", nil, mpreg.Failed, mpreg.ExecutedYes, atFunction},
 		{"a handler with a code of its own", "coded", nil, 2001, mpreg.ExecutedYes, atFunction},
-		{"an unknown function", "nope", nil, mpreg.NotFound, mpreg.ExecutedNo, atNode},
+		{"an unknown function", "nope", nil, mpreg.Unavailable, mpreg.ExecutedNo, atNode},
 	}
 }
 

@@ -31,7 +31,7 @@ func TestCommandOptions(t *testing.T) {
 		return strings.Replace(testkit.Request(cmds), `"u"`, `"refs":"strict","u"`, 1)
 	}
 	if got := ws.Results(strict(`{"name":"id","fun":"echo","args":[{"id":7}]},` +
-		`{"name":"hits","fun":"search","args":["go"],"at_each":["shard=*"],"refs":{"/key":["id","id"]},"prefer":["zone=a"]}`)); got != `{"hits":["shard=0","shard=1"]}` {
+		`{"name":"hits","fun":"search","args":["go"],"at_each":["shard=*"],"require_shards":1,"refs":{"/key":["id","id"]},"prefer":["zone=a"]}`)); got != `{"hits":["shard=0","shard=1"]}` {
 		t.Errorf("got %s, want the hits of both shards", got)
 	}
 	ws.Send(strict(`{"name":"hits","fun":"search","args":["none in 1"],"at_each":["shard=1","shard=0"],"optional":{"after_ms":60000,"fallback":"?"}}`))

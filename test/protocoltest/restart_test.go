@@ -30,20 +30,20 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 		wantRestarting(t, s, mpreg.At("shard=1"))
 		wantRestarting(t, s, mpreg.Key("k"))
 		wantRestarting(t, s, mpreg.OnNode(host.Name()))
-		if _, err := s.Client().With(mpreg.At("shard=2")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+		if _, err := s.Client().With(mpreg.At("shard=2")).Call(t.Context(), "f"); !errors.Is(err, mpreg.Unavailable) {
 			t.Errorf("with a loc that the worker never had: %v", err)
 		}
 		wantNoProvider(t, s.Client(), mpreg.Unavailable)
 		wantNoProvider(t, s.Client().With(mpreg.At("shard=1"), mpreg.AllLocs()), mpreg.Unavailable)
 		wantNoProvider(t, s.Client().With(mpreg.OnNode(host.Name())), mpreg.Unavailable)
-		wantNoProvider(t, s.Client().With(mpreg.At("shard=2")), mpreg.NotFound)
-		wantNoProvider(t, s.Client().With(mpreg.OnNode(other.Name())), mpreg.NotFound)
+		wantNoProvider(t, s.Client().With(mpreg.At("shard=2")), mpreg.Unavailable)
+		wantNoProvider(t, s.Client().With(mpreg.OnNode(other.Name())), mpreg.Unavailable)
 	}
 	testkit.Must(t, other.Register("f", func() {}, "elsewhere"))
 	wantNoProvider(t, other.Client().With(mpreg.At("shard=1")), mpreg.Unavailable)
 
 	var graph mpreg.Request
-	graph.Add("f", graph.Add("f").AtEach("shard=*")).At("shard=1")
+	graph.Add("f", graph.Add("f").AtEach("shard=*").RequireShards(1)).At("shard=1")
 	waiting := testkit.Later(func() (*mpreg.Response, error) { return other.Client().Do(t.Context(), &graph) })
 	w = testkit.DialWorker(t, url, showing(token))
 	w.Register(`{"fun":"f","locs":["shard=1"]}`)
@@ -53,7 +53,7 @@ func TestCallsOfRestartingWorker(t *testing.T) {
 	for _, s := range []*mpreg.Server{host, other} {
 		testkit.Eventually(t, "the dropped function is unknown", func() bool {
 			_, err := s.Client().Call(t.Context(), "dropped")
-			return errors.Is(err, mpreg.NotFound)
+			return errors.Is(err, mpreg.Unavailable)
 		})
 	}
 }

@@ -108,7 +108,7 @@ func TestMemberThatStopsReading(t *testing.T) {
 				if got := nodetest.StateAt(s, "A"); got != mpreg.MemberDead {
 					t.Errorf("it is %s", got)
 				}
-				if _, err := s.Client().Call(t.Context(), "far"); nodetest.AsError(t, err).Code != mpreg.NotFound {
+				if _, err := s.Client().Call(t.Context(), "far"); nodetest.AsError(t, err).Code != mpreg.Unavailable {
 					t.Errorf("its function: %v", err)
 				}
 				if n := nodetest.Status(t, s).Links; n != 0 {

@@ -136,7 +136,7 @@ func TestWorkerReauthenticates(t *testing.T) {
 	if got := offersOf(s); len(got) > 0 {
 		t.Errorf("the node still offers %v", got)
 	}
-	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := nodetest.Connect(t, s.URL(), mpreg.WithToken("ann")).Call(t.Context(), "f"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("a call: %v", err)
 	}
 }

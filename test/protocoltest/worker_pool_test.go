@@ -66,7 +66,7 @@ func TestLastWorkerLost(t *testing.T) {
 		!strings.HasPrefix(e.Message, "worker disconnected during the call: ") {
 		t.Errorf("got %v", e)
 	}
-	if _, err := s.Client().Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := s.Client().Call(t.Context(), "f"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("then %v", err)
 	}
 }
@@ -265,7 +265,7 @@ func TestWorkersOfACluster(t *testing.T) {
 	}
 	second.Exchange(`{"what":"GOODBYE"}`, `{"role":"server-response","u":"h","r":"GONE","error":null}`)
 	nodetest.Acquainted(t, nodes[:]...)
-	if _, err := nodetest.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.NotFound) {
+	if _, err := nodetest.Connect(t, nodes[0].URL()).With(mpreg.At("gpu")).Call(t.Context(), "f"); !errors.Is(err, mpreg.Unavailable) {
 		t.Errorf("then %v", err)
 	}
 }

@@ -102,7 +102,7 @@ func TestWorkerQueueMoves(t *testing.T) {
 	last.NextCall()
 	result := l.call(t.Context(), "f")
 	testkit.Must(t, last.Close())
-	if e := nodetest.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.NotFound || e.Executed != mpreg.ExecutedNo {
+	if e := nodetest.AsError(t, testkit.Within(t, "the end", result).Err); e.Code != mpreg.Unavailable || e.Executed != mpreg.ExecutedNo {
 		t.Errorf("without a worker: %v", e)
 	}
 }

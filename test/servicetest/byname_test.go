@@ -63,7 +63,7 @@ var byNameCases = map[string]graphCase{
 	"a renamed field":    calls(0, `"weight"`, "rates.Weigh", object{"id": 1, "weight": 100, "Secret": "", "stage": "packed"}),
 	"wrong type":         calls(0, "as servicetest.Parcel:", "rates.Quote", "text"),
 	"changed argument":   calls(Member{ID: 7, PasswordHash: hash}, "", "library.Join", new(Member)),
-	"fan-out":            gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add("parcels.Get", 1).AtEach("shard=*") }),
+	"fan-out":            gives([]Parcel{parcel(1), parcel(1)}, func(r *request) *command { return r.Add("parcels.Get", 1).AtEach("shard=*").RequireShards(1) }),
 	"graph":              gives(Quote{Cents: 1111}, func(r *request) *command { return r.Add("rates.Quote", r.Add("parcels.Get", 1)) }),
 	"literal":            gives(Quote{Cents: 1111}, func(r *request) *command { return r.Add("rates.Quote", parcel(1)) }),
 	"intercepted": func(t *testing.T, c *mpreg.Client) {

@@ -138,12 +138,12 @@ var formCases = map[string]graphCase{
 		return RatesSum.Add(r, RatesOffer.Add(r, 0))
 	}),
 	"refused: list of parts": fails[int]("have []int, want int", func(r *request) *command {
-		return plainDouble.Add(r, RatesWeigh.Add(r).AtEach("shard=*"))
+		return plainDouble.Add(r, RatesWeigh.Add(r).AtEach("shard=*").RequireShards(1))
 	}),
 	"refused: list of another name": fails[int]("want servicetest.Pets", func(r *request) *command { return FormsIndex.Add(r, object{"a": otherPets{}}) }),
 	"refused: wrong field of plain": fails[Class](`Pet has no field "x"`, func(r *request) *command { return GuideClassify.Add(r, plainPet.Add(r).Field("x")) }),
 	"refused: field of no result":   fails[int](`no field "id"`, func(r *request) *command { return plainDouble.Add(r, FormsPing.Add(r, 1).Field("id")) }),
-	"refused: fan-out into one":     fails[int]("cannot decode result", func(r *request) *command { return RatesWeigh.Add(r).AtEach("shard=*") }),
+	"refused: fan-out into one":     fails[int]("cannot decode result", func(r *request) *command { return RatesWeigh.Add(r).AtEach("shard=*").RequireShards(1) }),
 	"refused: int in an any":        fails[Form]("an any holds", func(r *request) *command { return FormsEcho.Add(r, Form{Hints: object{"n": 3}}) }),
 
 	"public JSON of a struct": calls(Form{}, `"kg"`, string(FormsEcho), object{"weight": object{"kg": 1}}),

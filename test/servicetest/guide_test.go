@@ -2,6 +2,7 @@ package servicetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -170,7 +171,7 @@ var guideCases = map[string]graphCase{
 	},
 	"Explain": func(t *testing.T, c *mpreg.Client) {
 		r := mpreg.NewRequest()
-		GuideRank.Add(r, GuideSearch.Add(r, "go").AtEach("shard=*"))
+		GuideRank.Add(r, GuideSearch.Add(r, "go").AtEach("shard=*").RequireShards(1))
 		placements, err := c.Explain(t.Context(), r)
 		testkit.Must(t, err)
 		wantEqual(t, "the last command", placements[len(placements)-1].After, []string{"guide.Search"})
@@ -183,7 +184,7 @@ func TestExamplesOfTheGraphGuide(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				impl := new(guide)
 				c := mpregtest.NewCluster(t, 2, mpregtest.Setup(func(i int, s *mpreg.Server) error {
-					return RegisterGuide(s, impl, fmt.Sprint("shard=", i))
+					return errors.Join(RegisterGuide(s, impl), s.SetResources(fmt.Sprint("shard=", i)))
 				}))
 				c.WaitConverged()
 				for _, client := range []*mpreg.Client{c.Node(0).Client(), c.Node(1).Server().Client()} {

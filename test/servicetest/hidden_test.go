@@ -114,7 +114,7 @@ var typedUses = map[string]use{
 	"chain after a plain function": inGraph(func(r *request) *command {
 		return ParcelsGet.Add(r, plainDouble.Add(r, 1)).At("shard=0")
 	}, func(p Parcel) bool { return p.Secret != "" }),
-	"fan-out": inGraph(func(r *request) *command { return ParcelsGet.Add(r, 1).AtEach("shard=*") },
+	"fan-out": inGraph(func(r *request) *command { return ParcelsGet.Add(r, 1).AtEach("shard=*").RequireShards(1) },
 		func(list []Parcel) bool { return list[0].Secret != "" }),
 	"Each": inGraph(quotes, func(list []Quote) bool { return isFullPrice(list[0]) }),
 }

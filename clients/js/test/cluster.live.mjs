@@ -66,7 +66,7 @@ test("a second offer has a schema, and outlives the first", async (t) => {
   await Promise.all([first.ready, cluster.offer({ two: { run: () => 2, schema, signature: "(n: number) => number" } }).ready]);
   assert.deepEqual([await cluster.call("one"), await cluster.call("two", 0)], [1, 2]);
   await first.stop();
-  assert.deepEqual([await outcome(cluster.call("one")), await cluster.call("two", 0)], [[1001, "no"], 2]);
+  assert.deepEqual([await outcome(cluster.call("one")), await cluster.call("two", 0)], [[1012, "no"], 2]);
   const [description] = await cluster.call("mpreg.describe", "two");
   assert.deepEqual([description.signature, description.params[0].type], ["(n: number) => number", "integer"]);
 });

@@ -48,6 +48,8 @@ test("a draining link finishes its calls while new ones use another, and then cl
   peer.fail(await peer.next(), 1012, draining);
   await (await b.next()).answer("b");
   assert.equal(await rejected, "b");
+  peer.send({ role: "move", condition: "c", dials: 1 }); // the node holds the request until it gets an answer
+  assert.equal((await peer.next()).role, "moved");
   peer.succeed(slowRequest, "a");
   assert.equal(await slow, "a");
   await peer.closed;

@@ -56,6 +56,16 @@ test("command options use strict mode, and override those of the view", () => {
   assert.deepEqual(second.refs["/key"], ["list", 0, "ids"]);
 });
 
+test("a loc can come from a result", () => {
+  const request = offline.request();
+  const lines = request.add("lines");
+  const reserve = request.add("reserve").atResult("a/b", lines.each().field("place")).atResult("", lines.field(0));
+  assert.throws(() => reserve.atResult("region", "eu"), TypeError);
+  const { cmds: [, second] } = wire(request);
+  assert.deepEqual(second.refs, { "/at/a~1b": ["lines"], "/at": ["lines", 0] });
+  assert.deepEqual([second.for_each, second.item_paths], [["/at/a~1b"], { "/at/a~1b": ["place"] }]);
+});
+
 test("a key of a fan-out refers to that part of each result", async (t) => {
   const { cluster, peer } = await connected(t, [await fakeNode(t)]);
   const request = cluster.request();

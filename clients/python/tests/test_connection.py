@@ -46,6 +46,8 @@ class LossTest(AsyncCase):
         a.handler = draining
         self.assertEqual([await cluster.call("f", i) for i in range(3)], [0, 1, 2])
         self.assertEqual(len(a.received()), 2)
+        peer.send({"role": "move", "condition": "c", "dials": 1})  # the node holds the request until it gets an answer
+        await a.next("moved")
         peer.respond(request, {"f": "finished"})
         self.assertEqual(await slow, "finished")
         await self.ended(peer)

@@ -72,6 +72,15 @@ class RequestTest(AsyncCase):
         self.assertEqual(second["for_each"], ["/args/0", "/key"])
         self.assertEqual((third["key"], third["refs"], third.get("for_each")), ("fixed", {}, None))
 
+    async def test_loc_from_a_result(self):
+        request = self.client.request()
+        lines = request.add("lines")
+        reserve = request.add("reserve").at_result("a/b", lines.each()["place"]).at_result("", lines[0])
+        self.assertRaises(TypeError, reserve.at_result, "region", "eu")
+        _, second = (await self.sent(request))["cmds"]
+        self.assertEqual(second["refs"], {"/at/a~1b": ["lines"], "/at": ["lines", 0]})
+        self.assertEqual((second["for_each"], second["item_paths"]), (["/at/a~1b"], {"/at/a~1b": ["place"]}))
+
     async def test_key_of_a_fan_out_is_that_part_of_each_result(self):
         request = self.client.request()
         shards = request.add("shards").at_each("a", "b")

@@ -54,7 +54,7 @@ class RetryTest(AsyncCase):
             request.add("f", request.add("g"))
 
         def fan_out(request):
-            request.add("f").at_each("shard=*")
+            request.add("f").at_each("shard=*", require_shards=1)
 
         def single(request):
             request.add("f")

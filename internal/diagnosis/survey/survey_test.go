@@ -74,7 +74,7 @@ func TestHealthyCluster(t *testing.T) {
 		}
 		repeat(t, 200*time.Millisecond, func() {
 			r := mpreg.NewRequest()
-			r.Add("search").AtEach("shard=*")
+			r.Add("search").AtEach("shard=*").RequireShards(1)
 			check(client.Do(t.Context(), r))
 		})
 		var measured atomic.Int64

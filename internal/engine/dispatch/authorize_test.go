@@ -32,7 +32,7 @@ func (n *node) forbid(loc string) *[]string {
 func hasOnly(executed rpcerr.Executed, locs ...string) enginetest.Script {
 	return func(r *wire.Request) *wire.Response {
 		if !slices.Equal(r.AuthorizedLocs, locs) {
-			return &wire.Response{Error: rpcerr.New(rpcerr.NotFound, executed, "replaced").WithDetail(rpcerr.DetailOfferLocs, locs)}
+			return &wire.Response{Error: rpcerr.NoProvider("replaced").WithExecuted(executed).WithDetail(rpcerr.DetailOfferLocs, locs)}
 		}
 		return enginetest.Result(enginetest.JSON("1"))
 	}
@@ -98,7 +98,7 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 		wantValue(t, forwarded("f", "eu", "gpu"), "1", "self")
 		for _, authorized := range [][]string{nil, {"eu"}, {"gpu"}, {"eu", "gpu", "public"}} {
 			failure := forwarded("f", authorized...).Err
-			testkit.WantError(t, "call", failure, rpcerr.NotFound, rpcerr.ExecutedNo)
+			testkit.WantError(t, "call", failure, rpcerr.Unavailable, rpcerr.ExecutedNo)
 			if has, _ := failure.Details[rpcerr.DetailOfferLocs].([]string); !slices.Equal(has, []string{"eu", "gpu"}) {
 				t.Errorf("authorized for %q: the node reports %q", authorized, has)
 			}
@@ -106,7 +106,7 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 
 		n.connect("next", hasOnly(rpcerr.ExecutedNo, "us"), wire.Offer{Name: "moved", Locs: []string{"us"}})
 		wantValue(t, forwarded("moved", "us"), "1", "next")
-		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 	})
 }
 
@@ -116,7 +116,7 @@ func TestRetryWhoseTargetVanishesKeepsTheEarlierError(t *testing.T) {
 		code     rpcerr.Code
 		executed rpcerr.Executed
 	}{
-		"first attempt": {nil, rpcerr.NotFound, rpcerr.ExecutedNo},
+		"first attempt": {nil, rpcerr.Unavailable, rpcerr.ExecutedNo},
 		"retry":         {errLost, rpcerr.Unavailable, rpcerr.ExecutedMaybe},
 	} {
 		withNode(t, func(t *testing.T, n *node) {

@@ -73,7 +73,7 @@ func TestForwardedRetryNeedsIdempotentFunction(t *testing.T) {
 		enginetest.Register(t, n.Env, "f", func() { t.Error("a function that is not idempotent may have run twice") })
 		r := callOfF()
 		r.MayHaveRun = true
-		testkit.WantError(t, "forwarded retry", n.serveForwarded(r).Err, rpcerr.NotFound, nil)
+		testkit.WantError(t, "forwarded retry", n.serveForwarded(r).Err, rpcerr.Unavailable, nil)
 	})
 }
 

@@ -36,10 +36,11 @@ func TestCallWaitsForRestart(t *testing.T) {
 
 		other := callOfF()
 		other.Commands[0].Locs = []string{"cpu"}
-		testkit.WantError(t, "call", n.call(other).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(other).Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 
-		optional := n.request(t.Context(), enginetest.NewJob(t, n.Env, callOfF()))
-		wantRestarting(t, <-start(t.Context(), optional, Spec{Optional: true}))
+		optional := callOfF()
+		optional.Commands[0].Options = &wire.CommandOptions{Optional: new(wire.Optional)}
+		wantRestarting(t, n.call(optional))
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -67,7 +68,7 @@ func TestRestartEndsWithoutFunction(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
 		n.setRestart(restartOfF())
 		time.AfterFunc(time.Second, func() { n.setRestart(nil) })
-		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 	})
 }
 

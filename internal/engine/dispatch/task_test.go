@@ -39,7 +39,7 @@ func TestCancelFlights(t *testing.T) {
 
 func TestWaitForRoute(t *testing.T) {
 	withNode(t, func(t *testing.T, n *node) {
-		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", n.call(callOfF()).Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
 		r := callOfF()
 		r.WaitForRoute = true
 		time.AfterFunc(time.Hour, func() { enginetest.Register(t, n.Env, "f", func() int { return 1 }) })
@@ -148,7 +148,7 @@ func TestFollowersOfLostChainMayHaveRun(t *testing.T) {
 		if names, _ := failure.Details[detailChain].([]any); !slices.Equal(names, []any{"a", "b", "c"}) {
 			t.Errorf("got %v with %v, want the whole chain", failure, failure.Details)
 		}
-		testkit.WantError(t, "call", (<-start(t.Context(), r, spec(1))).Err, rpcerr.NotFound, rpcerr.ExecutedMaybe)
+		testkit.WantError(t, "call", (<-start(t.Context(), r, spec(1))).Err, rpcerr.Unavailable, rpcerr.ExecutedMaybe)
 		wantRequests(t, remote, 1)
 	})
 }

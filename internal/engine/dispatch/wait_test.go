@@ -14,15 +14,16 @@ import (
 
 func TestWaitForProvider(t *testing.T) {
 	register := func(n *node, _ *job.Job) { enginetest.Register(n.t, n.Env, "f", func() {}) }
+	missing := rpcerr.NoProvider("no route")
 	for name, row := range map[string]struct {
-		missing rpcerr.Code
+		missing *rpcerr.Error
 		event   func(*node, *job.Job) // nil if the wait ends by itself
 		resumes bool
 	}{
-		"the function appears":  {rpcerr.NotFound, register, true},
-		"a node is unreachable": {rpcerr.Unavailable, nil, true},
-		"the node drains":       {rpcerr.NotFound, func(_ *node, j *job.Job) { j.Node.Enter(nodestate.DrainAnnounced) }, false},
-		"the caller was told that it did not start": {rpcerr.NotFound, func(n *node, j *job.Job) {
+		"the function appears":  {missing, register, true},
+		"a node is unreachable": {rpcerr.New(rpcerr.Unavailable, rpcerr.ExecutedNo, "no route"), nil, true},
+		"the node drains":       {missing, func(_ *node, j *job.Job) { j.Node.Enter(nodestate.DrainAnnounced) }, false},
+		"the caller was told that it did not start": {missing, func(n *node, j *job.Job) {
 			j.Gate.Close()
 			register(n, j)
 		}, false},
@@ -36,7 +37,7 @@ func TestWaitForProvider(t *testing.T) {
 				task.call = newCall(&task, new(job.Inputs))
 				task.awaitProvider() // subscribes
 				defer task.endDispatch()
-				task.history.failure = rpcerr.New(row.missing, rpcerr.ExecutedNo, "no route")
+				task.history.failure = row.missing
 				ended := make(chan error, 1)
 				go func() { ended <- task.waitOnce() }()
 				testkit.Pass(time.Hour)

@@ -115,7 +115,7 @@ func TestFirstFailureCancelsTheRest(t *testing.T) {
 		enginetest.Register(t, env, "tick", func() { testkit.Pass(time.Second) })
 		h := start(t, env, command("a", "slow"), command("b", "silent"), command("c", "tick"), command("d", "unknown", "c"), command("e", "slow", "a"))
 		failure := <-h.failed
-		testkit.WantError(t, "call", failure, rpcerr.NotFound, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", failure, rpcerr.Unavailable, rpcerr.ExecutedNo)
 		synctest.Wait()
 		if failure.Details[rpcerr.DetailPartial] != true || len(h.ended) > 0 || !slices.Equal(remote.Notices(), []string{"cancel"}) {
 			t.Errorf("details %v, ended: %v, the other node got %q", failure.Details, len(h.ended) > 0, remote.Notices())
@@ -174,7 +174,7 @@ func TestFallbackDoesNotHideMissingShards(t *testing.T) {
 	})
 }
 
-func TestFailedElementAbandonsFanOutOfOptionalConsumer(t *testing.T) {
+func TestOptionalConsumerDoesNotHideFailedElement(t *testing.T) {
 	withEnv(t, func(t *testing.T, env *enginetest.Env) {
 		env.Node.Config.MaxParallel = 1
 		var calls atomic.Int32
@@ -185,10 +185,9 @@ func TestFailedElementAbandonsFanOutOfOptionalConsumer(t *testing.T) {
 		consumer := command("b", "f", "a")
 		consumer.Options = &wire.CommandOptions{Optional: &wire.Optional{Fallback: enginetest.JSON("-1")}}
 		h := start(t, env, enginetest.AtEach("a", "f", "shard=*"), consumer)
-		h.wantResult(t, "-1")
-		h.parts.Dispatch.Wait()
-		if leftOut := h.parts.Fallbacks.LeftOut(); calls.Load() != 1 || leftOut[0].Loc != "shard=1" {
-			t.Errorf("%d calls, left out %v; want only the first shard", calls.Load(), leftOut)
+		testkit.WantError(t, "call", <-h.ended, rpcerr.Failed, rpcerr.ExecutedYes)
+		if h.parts.Dispatch.Wait(); calls.Load() != 1 {
+			t.Errorf("%d calls, want only the first shard", calls.Load())
 		}
 	})
 }

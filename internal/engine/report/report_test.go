@@ -106,7 +106,7 @@ func TestErrorIsCountedOnce(t *testing.T) {
 			missing := []wire.LeftOut{{Loc: "shard=1", Error: errBoom}, {Loc: "zone=*", Error: errBoom}}
 			start(t.Context(), r, 0).Expanded(t.Context(), Expansion{Missing: missing})
 		}, 2},
-		"canceled": {func(r *Request) { start(canceled, r, 0).End(canceled, &Outcome{Err: errBoom}) }, 0},
+		"canceled":      {func(r *Request) { start(canceled, r, 0).End(canceled, &Outcome{Err: errBoom}) }, 0},
 		"recomputation": {func(r *Request) { start(t.Context(), r, 0).End(t.Context(), &Outcome{Err: errBoom, Rerun: true}) }, 0},
 		"counted while it ran": {func(r *Request) {
 			c := start(t.Context(), r, 0)

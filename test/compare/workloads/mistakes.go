@@ -30,7 +30,7 @@ var mistakes = map[string]mistake{
 	"wrong-type": request(func(r *mpreg.Request) { r.Add("work", "text") }),
 	"no-field":   request(func(r *mpreg.Request) { r.Add("echo", r.Add("echo", task{}).Field("Missing")) }),
 	"not-a-list": request(func(r *mpreg.Request) { r.Add("echo", r.Add("echo", 1).Each()) }),
-	"no-shards":  request(func(r *mpreg.Request) { r.Add("work", task{}).AtEach("shard=*") }),
+	"no-shards":  request(func(r *mpreg.Request) { r.Add("work", task{}).AtEach("shard=*").RequireShards(1) }),
 	"too-many-elements": request(func(r *mpreg.Request) {
 		r.Add("echo", r.Add("echo", make([]int, 250_001)).Each())
 	}),

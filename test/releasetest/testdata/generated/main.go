@@ -61,7 +61,7 @@ func call(ctx context.Context, url string, first, last []string) error {
 		}
 	}
 	r := mpreg.NewRequest()
-	mistakes, err := result[[]map[string]string](caller{Context: ctx, client: client}, r, r.Add("mistakes").AtEach("build=*"))
+	mistakes, err := result[[]map[string]string](caller{Context: ctx, client: client}, r, r.Add("mistakes").AtEach("build=*").RequireShards(1))
 	for _, ofProvider := range mistakes {
 		for name, got := range ofProvider {
 			outcomes[name] = "wrong argument " + got
