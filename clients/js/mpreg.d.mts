@@ -24,8 +24,8 @@ declare class MpregError extends Error {
   /** Whether the function ran. If it is "no" and details.partial is not set, the call is safe to repeat. */
   get executed(): Executed;
   /**
-   * Whether the call failed because of an outage. That is the code `unavailable`, or `notFound` for a function
-   * whose providers are down, also in a nested call.
+   * Whether the call failed because of an outage. That is the code `unavailable`. A node of the previous release
+   * sends `notFound` if a function's providers are down.
    */
   get unavailable(): boolean;
 }
@@ -216,7 +216,12 @@ declare class Command {
   at(...locs: (string | readonly string[])[]): this;
   /** Adds locs that are preferred, but not required. */
   prefer(...locs: (string | readonly string[])[]): this;
-  /** Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. */
+  /** Like at, for the loc key=value whose value is the result of source. If key is "", that is the whole loc. */
+  atResult(key: string, source: Command): this;
+  /**
+   * Calls the function once per loc, or per match of a pattern such as "shard=*". The result is a list. A pattern needs
+   * requireShards or optional.
+   */
   atEach(...locs: (string | readonly string[])[]): this;
   /** Makes atEach fail unless there are at least this many shards. Pass the number of all, or a lost shard may pass. */
   requireShards(count: number): this;

@@ -169,6 +169,7 @@ export class Command {
     return snapshot(value, field, (source, path) => {
       this.#checkRequest(source);
       const pointer = pointerTo(path);
+      if (field === "at" && wire.refs?.[pointer]) throw new TypeError("the command already takes a loc with that key from a result");
       (wire.refs ??= {})[pointer] = [source.name, ...source.path];
       if (source.#each) (wire.for_each ??= []).push(pointer);
       if (source.#item.length > 0) (wire.item_paths ??= {})[pointer] = source.#item;

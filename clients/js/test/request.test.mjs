@@ -61,6 +61,7 @@ test("a loc can come from a result", () => {
   const lines = request.add("lines");
   const reserve = request.add("reserve").atResult("a/b", lines.each().field("place")).atResult("", lines.field(0));
   assert.throws(() => reserve.atResult("region", "eu"), TypeError);
+  assert.throws(() => reserve.atResult("", lines.field(1)), /already takes a loc/);
   const { cmds: [, second] } = wire(request);
   assert.deepEqual(second.refs, { "/at/a~1b": ["lines"], "/at": ["lines", 0] });
   assert.deepEqual([second.for_each, second.item_paths], [["/at/a~1b"], { "/at/a~1b": ["place"] }]);

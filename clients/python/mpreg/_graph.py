@@ -90,7 +90,10 @@ class Command(Reference, Generic[T_co]):
         """Like at, for the loc key=value whose value is the result of source. If key is "", that is the whole loc."""
         if not isinstance(key, str) or not isinstance(source, Command):
             raise TypeError('at_result takes a key and a command, as in at_result("region", user["region"])')
-        _refer(self._own_fields(), self._owner, f"/at/{escape(key)}" if key else "/at", source)
+        pointer = f"/at/{escape(key)}" if key else "/at"
+        if pointer in self._own_fields().get("refs", {}):
+            raise ValueError(f"the command already takes a loc with the key {key!r} from a result")
+        _refer(self._own_fields(), self._owner, pointer, source)
         return self
 
     def prefer(self, *locs: str) -> Command[T_co]:

@@ -77,6 +77,7 @@ class RequestTest(AsyncCase):
         lines = request.add("lines")
         reserve = request.add("reserve").at_result("a/b", lines.each()["place"]).at_result("", lines[0])
         self.assertRaises(TypeError, reserve.at_result, "region", "eu")
+        self.assertRaises(ValueError, reserve.at_result, "", lines[1])
         _, second = (await self.sent(request))["cmds"]
         self.assertEqual(second["refs"], {"/at/a~1b": ["lines"], "/at": ["lines", 0]})
         self.assertEqual((second["for_each"], second["item_paths"]), (["/at/a~1b"], {"/at/a~1b": ["place"]}))
