@@ -68,8 +68,11 @@ func (f *callFailure) refusalHint(e *mpreg.Error) string {
 			return f.target.commandLine("describe", e.Function) + " shows its signature"
 		}
 	case mpreg.InvalidRequest:
-		if strings.Contains(e.Message, " is sharded by ") && !f.graph {
-			return "select the shard with --key or --loc"
+		if _, by, sharded := strings.Cut(e.Message, " is sharded by "); sharded && !f.graph {
+			if strings.HasPrefix(by, "key") {
+				return "select the shard with --key"
+			}
+			return "select the shard with --loc, or all with --each"
 		}
 	case mpreg.DeadlineExceeded:
 		return f.timeoutHint(e)

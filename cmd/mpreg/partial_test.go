@@ -231,7 +231,8 @@ func TestRunFanOutFails(t *testing.T) {
 		status        int
 		command, hint string
 	}{
-		{"no shard matches", `{"name":"n","fun":"size","at_each":["spare=*"]}`, exitNotExecuted, "n", "mpreg peers"},
+		{"no shard matches", `{"name":"n","fun":"size","at_each":["spare=*"]}`, exitNotExecuted, "n", "lists the available"},
+		{"a misspelled function", `{"name":"n","fun":"sise","at_each":["shard=*"]}`, exitNotExecuted, "n", "did you mean"},
 		{"too few shards", `{"name":"n","fun":"size","at_each":["shard=*"],"require_shards":3}`, exitNotExecuted, "n", "mpreg peers"},
 		{"too few shards, beside another command", `{"name":"l","fun":"zeros","args":[1]},{"name":"n","fun":"size","at_each":["shard=*"],"require_shards":3}`, exitFailed, "n", "mpreg peers"},
 		{"one shard is unknown", `{"name":"n","fun":"size","at_each":["shard=a","spare"]}`, exitFailed, "n[spare]", ""},

@@ -21,7 +21,7 @@ func locFromResult(c *cell) {
 		c.wantError(got, mpreg.Unavailable, no)
 		c.wantDetails(got, details{"command": "located", "no_provider": true})
 	}
-	for _, invalid := range []any{nil, "", []string{"a"}} {
+	for _, invalid := range []any{nil, "", 1.5, []string{"a"}} {
 		c.wantError(c.do(graph(row(invalid), located)), mpreg.InvalidArgument, no)
 	}
 }
@@ -57,6 +57,11 @@ func deniedLocFromResult(c *cell) {
 	c.connect(c.endpoint(callerToken))
 	c.wantResult(c.do(reportAt("eu")), "eu")
 	c.wantError(c.do(reportAt("us")), mpreg.PermissionDenied, no)
+
+	got := c.do(call("report"))
+	if c.wantError(got, mpreg.InvalidRequest, no); strings.Contains(got.String(), "region=us") {
+		c.Errorf("got %v, which names a forbidden loc", got)
+	}
 }
 
 func shardsAreNoReplicas(c *cell) {

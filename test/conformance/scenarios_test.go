@@ -178,7 +178,7 @@ var scenarios = []scenario{
 	{"access/replaced", replacedRegistration, "A registration that replaces the authorized one is authorized again."},
 	{"access/reload", replacedToken, "A token that a reload has replaced starts no call, while its running calls continue."},
 	{"access/tenant", tenantAtPermittedReplica, "A call goes to a replica that its caller may use, where the function reads a nested claim."},
-	{"access/loc", deniedLocFromResult, "The access file's `at` applies to a loc from a result."},
+	{"access/loc", deniedLocFromResult, "The access file's `at` applies to a loc from a result, and does not choose a shard for a call."},
 	{"access/node-call", limitedNode, "A function sees which node has called it, and is not executed unless `node_call` permits that node."},
 	{"access/certificate", certificateAlone, "With `WithClientCAs`, a certificate identifies a caller. One without an entry is named in the error."},
 	{"access/unknown-token", unknownToken, "A caller with an unknown token executes nothing."},
@@ -378,6 +378,7 @@ var exclusions = []exclusion{
 	},
 	{[]string{"fan-out/bare-pattern"}, []string{"cli"}, "The command runs such a pattern, and names the shards."},
 	{[]string{"routing/regions", "access/loc"}, []string{worker, pythonWorker, javascriptWorker}, "The scenario registers its own functions on the nodes."},
+	{[]string{"graph/loc", "fan-out/loc"}, []string{pythonWorker}, "The function sees the locs of its registration, and not those of its call."},
 	{[]string{"graph/null"}, []string{worker, javascriptWorker}, "The worker does not check arguments."},
 	{[]string{"access/node-call"}, []string{local}, "The call comes through no other node."},
 }

@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -29,7 +30,7 @@ type rivalry struct {
 
 var noRivals = new(rivals)
 
-// rivalsOf returns the rivals among the registrations that q may use. node is the only node that counts, or "".
+// rivalsOf returns the rivals among the registrations that match q, whether or not its caller may use them. node is the only node that counts, or "".
 func (p *Picker) rivalsOf(q *route.Query, node string) *rivals {
 	var all *rivals
 	memo := p.cluster.Routes.Memo(q)
@@ -37,33 +38,31 @@ func (p *Picker) rivalsOf(q *route.Query, node string) *rivals {
 		all, _ = memo.Load().(*rivals)
 	}
 	if all == nil {
-		if all = p.findRivals(q, "", nil); memo != nil {
+		if all = p.findRivals(q, ""); memo != nil {
 			memo.Store(all)
 		}
 	}
 	if q.Hops > 0 { // the coordinator has chosen this node
 		node = p.node.ID
 	}
-	if len(all.byKey) == 0 || node == "" && q.Permitted == nil {
+	if len(all.byKey) == 0 || node == "" {
 		return all
 	}
-	return p.findRivals(q, node, q.Permitted)
+	return p.findRivals(q, node)
 }
 
-// findRivals implements rivalsOf. permitted may be nil.
-func (p *Picker) findRivals(q *route.Query, node string, permitted route.LocSet) *rivals {
+// findRivals implements rivalsOf.
+func (p *Picker) findRivals(q *route.Query, node string) *rivals {
 	function, named := q.Function, q.Locs
 	if !p.offers.HasKeyBeyond(function, named) && !p.cluster.Routes.HasKeyBeyond(function, named) {
 		return noRivals
 	}
 	r := &rivals{byKey: make(map[string]*rivalry)}
 	bestRank := math.MaxInt
-	p.newShardScope(node, function).eachMatch(named, func(offered, resources []string) bool {
-		if permitted == nil || permitted.ContainsAll(offered) && permitted.ContainsAll(resources) {
-			rank := route.ExtraLocs(offered, named)
-			bestRank = min(bestRank, rank)
-			r.add(offered, named, rank)
-		}
+	p.newShardScope(node, function).eachMatch(named, func(offered, _ []string) bool {
+		rank := route.ExtraLocs(offered, named)
+		bestRank = min(bestRank, rank)
+		r.add(offered, named, rank)
 		return true
 	})
 	for key, k := range r.byKey {
@@ -102,7 +101,7 @@ func (r *rivals) contests(loc string) bool { return r.byKey[route.KeyOf(loc)] !=
 // avoidRivals returns choice, or a replacement if it is a standby that has rivals.
 func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, err error) {
 	r := p.rivalsOf(&q.Query, q.node)
-	if len(r.byKey) == 0 {
+	if len(r.byKey) == 0 || choice.Forbidden {
 		return choice, nil
 	}
 	contested := r.best
@@ -120,10 +119,14 @@ func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Nod
 	if contested == nil {
 		return choice, nil
 	}
-	examples := registry.SortedSet(slices.Concat(contested.one, contested.other))
+	locs := registry.SortedSet(slices.Concat(contested.one, contested.other))
+	examples := fmt.Sprintf("%q and %q", locs[0], locs[1])
+	if q.Permitted != nil { // the caller must not learn the locs of others
+		examples = route.KeyOf(locs[0]) + "NAME"
+	}
 	return cluster.Choice{}, rpcerr.New(rpcerr.InvalidRequest, rpcerr.ExecutedNo,
-		"function %q is sharded by its locs, such as %q and %q, and the call names none of them; name one, or all with a fan-out; "+
-			"if they only label replicas, make them resources of the nodes", q.Function, examples[0], examples[1])
+		"function %q is sharded by its locs, such as %s, and the call names none of them; name one, or all with a fan-out; "+
+			"if they only label replicas, make them resources of the nodes, or omit the \"=\"", q.Function, examples)
 }
 
 // rivalryOf returns a rivalry in which the chosen registration takes part, or nil. A loc that the caller itself prefers is

@@ -2,8 +2,10 @@ package dataflow
 
 import (
 	"maps"
+	"math"
 	"slices"
 
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/plan"
 	"github.com/mpreg/mpreg/internal/registry"
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -27,8 +29,8 @@ func (c *Consumer) Prepare() *rpcerr.Error {
 		}
 		// Unlike a key, a loc is required even in a fallback, or the call would run on any shard.
 		text, ok := wire.KeyOf(part.Value)
-		if !ok || !part.OK {
-			return ref.unusable("invalid loc: %s is not a number or a non-empty string", ref)
+		if !ok || !part.OK || mayBeRounded(part.Value) {
+			return ref.unusable("invalid loc: %s is not an integer or a non-empty string", ref)
 		}
 		if err := registry.CheckName("it", check.LocPrefix+text); err != nil {
 			return ref.unusable("invalid loc from %s: %s", ref, rpcerr.Shorten(err.Error(), wire.MaxName))
@@ -38,6 +40,13 @@ func (c *Consumer) Prepare() *rpcerr.Error {
 		c.Command = &located
 	}
 	return nil
+}
+
+// mayBeRounded reports whether v is a float whose digits may differ from those in a loc, as those of 1.10 do.
+func mayBeRounded(v codec.Value) bool {
+	x, _ := v.Any()
+	f, _ := x.(float64)
+	return f != math.Trunc(f) || math.Abs(f) >= 1<<53
 }
 
 // hasNull reports whether the value of a check is or has a null that it forbids. part is what its path selects.
