@@ -92,7 +92,7 @@ func TestOutcomes(t *testing.T) {
 	want := []string{
 		"calls_total{paint ok local} 1", "calls_total{pay 2001 local} 1", "calls_total{pay failed local} 1",
 		"calls_total{pay internal local} 1", "calls_total{pay invalid_argument local} 1", "calls_total{pay ok local} 2",
-		"calls_total{unknown unavailable local} 5",
+		"calls_total{unknown not_found local} 5",
 	}
 	var got []string
 	testkit.Eventually(t, "all calls are counted", func() bool { // the caller may have its answer before
@@ -136,7 +136,7 @@ func TestBuiltins(t *testing.T) {
 		_, _ = client.With(mpreg.At("nowhere")).Call(t.Context(), "mpreg.status")
 		synctest.Wait()
 		expectLines(t, metrics, "calls_total", "calls_total{a ok local} 1", "calls_total{echo ok local} 1",
-			"calls_total{echos ok local} 1", "calls_total{mpreg.status unavailable local} 1", "calls_total{unknown unavailable local} 1")
+			"calls_total{echos ok local} 1", "calls_total{mpreg.status not_found local} 1", "calls_total{unknown not_found local} 1")
 		expectLines(t, metrics, "call_errors_total", "call_errors_total{unknown unroutable} 1")
 	})
 }
@@ -161,7 +161,7 @@ func TestBounds(t *testing.T) {
 	if _, err := s.Client().Call(t.Context(), "e"); !errors.Is(err, mpreg.Unavailable) {
 		t.Error(err)
 	}
-	want := []string{"calls_total{b ok local} 1", "calls_total{other ok local} 2", "calls_total{unknown unavailable local} 1"}
+	want := []string{"calls_total{b ok local} 1", "calls_total{other ok local} 2", "calls_total{unknown not_found local} 1"}
 	if diff := cmp.Diff(want, slices.DeleteFunc(read(t, metrics, "calls_total"), func(line string) bool { return slices.Contains(got, line) })); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}

@@ -38,7 +38,7 @@ func TestFanOut(t *testing.T) {
 		_, err := c.Node(0).Client().Do(t.Context(), r)
 		testkit.Must(t, err)
 		check(0, "calls_total", "calls_total{echo ok local} 301", "calls_total{size ok forwarded} 2", "calls_total{size ok local} 2",
-			"calls_total{unknown unavailable local} 300")
+			"calls_total{unknown not_found local} 300")
 		check(1, "calls_total", "calls_total{size ok remote} 2")
 		check(0, "missing_shards")
 

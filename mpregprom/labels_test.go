@@ -29,7 +29,7 @@ func TestFunctionLabels(t *testing.T) {
 			_, _ = client.Call(t.Context(), fmt.Sprint("junk", i))
 		}
 		synctest.Wait()
-		expectLines(t, metrics, "calls_total", "calls_total{pay invalid_argument forwarded} 1", "calls_total{unknown unavailable local} 100")
+		expectLines(t, metrics, "calls_total", "calls_total{pay invalid_argument forwarded} 1", "calls_total{unknown not_found local} 100")
 		expectLines(t, metrics, "call_errors_total", "call_errors_total{pay rejected} 1", "call_errors_total{unknown unroutable} 100")
 	})
 }
