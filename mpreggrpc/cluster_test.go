@@ -67,8 +67,8 @@ func TestMetadataStaysOutOfNestedCalls(t *testing.T) {
 func TestRouting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := mpregtest.NewCluster(t, 20, mpregtest.Latency(10*time.Millisecond), mpregtest.Setup(func(i int, s *mpreg.Server) error {
-			pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: s, Locs: []string{fmt.Sprint("shard=", i)}}, service{unary: whereAmI})
-			return nil
+			pb.RegisterTestServiceServer(mpreggrpc.Registrar{Server: s}, service{unary: whereAmI})
+			return s.SetResources(fmt.Sprint("host=", i))
 		}))
 		stub := stubOf(c.Node(0).Client())
 		gateway := pb.NewTestServiceClient(dialGRPC(t, grpc.NewServer(mpreggrpc.Gateway(c.Node(1).Server()))))
@@ -85,7 +85,7 @@ func TestRouting(t *testing.T) {
 		}
 		byKey := map[string]bool{}
 		for i := range 20 {
-			if loc := fmt.Sprint("shard=", i); both(mpreg.At(loc), "mpreg-at", loc) != c.Node(i).Name() {
+			if loc := fmt.Sprint("host=", i); both(mpreg.At(loc), "mpreg-at", loc) != c.Node(i).Name() {
 				t.Errorf("%s runs on another node", loc)
 			}
 			byKey[both(mpreg.Key(i), "mpreg-key", fmt.Sprint(i))] = true

@@ -186,12 +186,12 @@ func TestToken(t *testing.T) {
 }
 
 // failing is a request whose last command fails.
-const failing = `{"cmds": [
+const failing = `{"refs": "explicit", "cmds": [
   {"name": "pens", "fun": "search.shard", "locs": ["shard=0"], "args": ["pen"]},
   {"name": "blue pens", "fun": "search.shard", "locs": ["shard=1"], "args": ["blue ballpoint pen"]},
-  {"name": "both", "fun": "echos", "args": ["pens", "blue pens"]},
+  {"name": "both", "fun": "echos", "args": [null, null], "refs": {"/args/0": ["pens"], "/args/1": ["blue pens"]}},
   {"name": "stock", "fun": "search.shard", "locs": ["shard=2"], "args": [""]},
-  {"name": "price", "fun": "prices.quote", "args": ["pen", "stock"]}
+  {"name": "price", "fun": "prices.quote", "args": ["pen", null], "refs": {"/args/1": ["stock"]}}
 ]}`
 
 // TestRejected checks that the UI explains rejected connections and denied calls.
@@ -256,7 +256,8 @@ func TestConsole(t *testing.T) {
 
 	b.eval("location.hash = '#run'")
 	b.sees("#console", "Run a request")
-	b.enter("#console textarea", `{"cmds": [{"name": "price", "fun": "prices.quote", "args": ["pen", 4]}, {"name": "both", "fun": "echos", "args": ["price", "price"]}]}`)
+	b.enter("#console textarea", `{"refs": "explicit", "cmds": [{"name": "price", "fun": "prices.quote", "args": ["pen", 4]},
+		{"name": "both", "fun": "echos", "args": [null, null], "refs": {"/args/0": ["price"], "/args/1": ["price"]}}]}`)
 	b.press("Tab", 9)
 	b.press("Enter", 13)
 	b.sees("#console pre", "10,\n    10")

@@ -65,7 +65,7 @@ func recentErrors(t *testing.T, s *mpreg.Server, function string) []mpreg.Reques
 
 func searchAll(t *testing.T, client *mpreg.Client, configure func(*mpreg.Command)) error {
 	r := mpreg.NewRequest()
-	configure(r.Add("search").AtEach("shard=*").RequireShards(2))
+	configure(r.Add("search").AtEach("shard=*"))
 	_, err := client.Do(t.Context(), r)
 	return err
 }
@@ -84,7 +84,7 @@ func TestLostProviders(t *testing.T) {
 		_, _ = client.With(mpreg.At("shard=1")).Call(t.Context(), "search")
 		_, _ = client.With(mpreg.At("shard=9")).Call(t.Context(), "search")
 		_, _ = client.Call(t.Context(), "serach")
-		testkit.Must(t, searchAll(t, client, func(*mpreg.Command) {}))
+		testkit.Must(t, searchAll(t, client, func(c *mpreg.Command) { c.Optional(0, nil) }))
 		checkActivity(t, entry,
 			"search[shard=0] ran=1",
 			"search[shard=2] errors=1 unroutable=1 partial=1 node-2:left",
@@ -134,7 +134,7 @@ func TestErrorsOfFanOut(t *testing.T) {
 			}, "shard=0", "shard=1", "shard=2")
 			c.WaitConverged()
 			entry, client := c.Node(0).Server(), c.Node(0).Client()
-			if searchAll(t, client, func(*mpreg.Command) {}) == nil {
+			if searchAll(t, client, func(c *mpreg.Command) { c.RequireShards(3) }) == nil {
 				t.Fatal("the request succeeded")
 			}
 			testkit.Must(t, searchAll(t, client, func(c *mpreg.Command) { c.Optional(time.Second, nil) }))
@@ -184,7 +184,7 @@ func TestHungCalls(t *testing.T) {
 				go func() { _, _ = client.Call(t.Context(), "search") }()
 			}
 			testkit.Pass(time.Minute)
-			_ = searchAll(t, client, func(*mpreg.Command) {})
+			_ = searchAll(t, client, func(c *mpreg.Command) { c.RequireShards(2) })
 			if look {
 				for range 2 {
 					checkActivity(t, s, "search[shard=0 shard=1] ran=1 running=301 oldest=61000 errors=301 timed_out=301",

@@ -316,7 +316,7 @@ func (c *command) applyOptions(sent *mpreg.Command) {
 	case c.shards != nil:
 		sent.AtEach(shardPattern)
 	}
-	if c.required {
+	if c.required || c.shards != nil && !c.named && !c.optional {
 		sent.RequireShards(len(c.shards))
 	}
 	if c.optional {

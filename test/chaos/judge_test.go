@@ -52,8 +52,11 @@ func (c *call) judge(end time.Duration) {
 	}
 	c.judgeRegistered()
 	switch code := c.err.Code; code {
-	case mpreg.Unavailable, mpreg.ResourceExhausted:
-	case mpreg.NotFound:
+	case mpreg.ResourceExhausted:
+	case mpreg.Unavailable:
+		if c.err.Details["no_provider"] != true || c.err.Details["required_shards"] != nil {
+			break
+		}
 		passedOn := c.err.Details["cause"] != nil                                                // the error is that of a call that the function had made
 		if c.err.Executed != mpreg.ExecutedNo && !passedOn && c.err.Details["attempts"] == nil { // otherwise an earlier attempt may have run
 			c.wrong(untrue, "no node has the function, and yet it may have run")

@@ -181,7 +181,7 @@ func (c *workerConn) run(ctx context.Context, call *workerCall, m nodeMessage) (
 // the node must end the request together with the call.
 func (c *workerConn) nested(ctx context.Context, call *workerCall, u, name string, w work) (r result, err error) {
 	c.count("nested calls of workers")
-	c.send(object{"role": "rpc", "u": u, "on_behalf_of": u, "cmds": []object{{"name": "inner", "fun": name, "args": []work{w}}}})
+	c.send(object{"role": "rpc", "u": u, "on_behalf_of": u, "refs": "strict", "cmds": []object{{"name": "inner", "fun": name, "args": []work{w}}}})
 	var m nodeMessage
 	select {
 	case m = <-call.response:

@@ -98,7 +98,7 @@ func TestDescribeAcrossNodes(t *testing.T) {
 			}
 		}
 		if _, err := s.Client().Call(t.Context(), "mpreg.describe", "nothing"); !errors.Is(err, mpreg.NotFound) {
-			t.Errorf("got %v, want not_found", err)
+			t.Errorf("got %v, want unavailable", err)
 		}
 		list, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), s.Client(), "mpreg.functions")
 		testkit.Must(t, err)

@@ -27,7 +27,7 @@ func TestCallAllAndCheckWaitForRoute(t *testing.T) {
 			time.AfterFunc(8*time.Second, func() { c.Node(1).Server().MustRegister("warm", func() {}) })
 			client := c.Node(0).Client(mpreg.WaitForRoute())
 			if err := use(t.Context(), client); !errors.Is(err, mpreg.Unavailable) {
-				t.Errorf("%s without a deadline: got %v, want not_found", name, err)
+				t.Errorf("%s without a deadline: got %v, want unavailable", name, err)
 			}
 			if err := use(t.Context(), client.With(mpreg.Timeout(time.Second))); !errors.Is(err, mpreg.DeadlineExceeded) {
 				t.Errorf("%s with a short timeout: got %v, want deadline_exceeded", name, err)

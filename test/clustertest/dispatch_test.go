@@ -138,7 +138,7 @@ func TestStaleRoutesEnd(t *testing.T) {
 		}
 		_, err := c.Node(0).Server().Client().Call(t.Context(), "f")
 		if !errors.Is(err, mpreg.Unavailable) {
-			t.Errorf("got %v, want not_found", err)
+			t.Errorf("got %v, want unavailable", err)
 		}
 		if n := requests.Load(); n > 1+4*5 {
 			t.Errorf("the call became %d requests", n)

@@ -191,7 +191,7 @@ func TestMissingShardSurvivesRollingRestart(t *testing.T) {
 				for i := range others {
 					restartNode(t, c, i)
 					wantMissing(t, others, "s=1", reason)
-					testkit.Must(t, requireShards(t, c.Node(i), 1))
+					testkit.WantError(t, "a minimum of 1 shard", requireShards(t, c.Node(i), 1), mpreg.Unavailable, mpreg.ExecutedNo)
 				}
 				testkit.Pass(5*time.Minute + 10*time.Second)
 				restartNode(t, c, 0)

@@ -80,7 +80,7 @@ func TestPreferOverloaded(t *testing.T) {
 				}
 				testkit.Pass(time.Millisecond)
 				return s.Name()
-			}, fmt.Sprint("zone=", i))
+			}, fmt.Sprint("zone-", i))
 		}))
 		c.WaitConverged()
 		for _, row := range []struct {
@@ -88,17 +88,17 @@ func TestPreferOverloaded(t *testing.T) {
 			least, most int
 		}{{false, 40, 40}, {true, 0, 6}} {
 			slow.Store(row.slow)
-			preferred(t, c, "zone=1") // each coordinator learns for itself
-			if n := preferred(t, c, "zone=1")["node-1"]; n < row.least || n > row.most {
+			preferred(t, c, "zone-1") // each coordinator learns for itself
+			if n := preferred(t, c, "zone-1")["node-1"]; n < row.least || n > row.most {
 				t.Errorf("slow: %v: %d of 40 calls at the preferred node", row.slow, n)
 			}
 		}
 		slow.Store(false)
 		for range 3 { // a probe finds out
 			testkit.Pass(10 * time.Second)
-			preferred(t, c, "zone=1")
+			preferred(t, c, "zone-1")
 		}
-		if n := preferred(t, c, "zone=1")["node-1"]; n != 40 {
+		if n := preferred(t, c, "zone-1")["node-1"]; n != 40 {
 			t.Errorf("well again: %d of 40 calls", n)
 		}
 	})

@@ -56,11 +56,11 @@ func TestNodeRecovers(t *testing.T) {
 							}
 							testkit.Pass(500 * time.Millisecond)
 							return nil
-						}, fmt.Sprint("zone=", i))
+						}, fmt.Sprint("zone-", i))
 					}))
 					client := c.Node(0).Client().With(mpreg.Timeout(5 * time.Second))
 					if setting.prefer {
-						client = client.With(mpreg.Prefer(fmt.Sprint("zone=", setting.subject)))
+						client = client.With(mpreg.Prefer(fmt.Sprint("zone-", setting.subject)))
 					}
 					var running sync.WaitGroup
 					defer running.Wait()

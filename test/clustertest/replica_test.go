@@ -212,11 +212,11 @@ func TestPreferLeavesBrokenZone(t *testing.T) {
 					case 0:
 						return nil
 					case outside:
-						return s.Register("f", f, "zone=b", "spare")
+						return s.Register("f", f, "zone-b", "spare")
 					}
-					return s.Register("f", f, "zone=a")
+					return s.Register("f", f, "zone-a")
 				}))
-				client := c.Node(0).Client().With(mpreg.Prefer("zone=a"))
+				client := c.Node(0).Client().With(mpreg.Prefer("zone-a"))
 				if fault == "timeouts" {
 					client = client.With(mpreg.Timeout(70 * time.Millisecond))
 				}

@@ -22,6 +22,7 @@ func routeContextPrograms() []routeProgram {
 	return []routeProgram{
 		{
 			name:     "context value",
+			want:     "<nil>",
 			function: func(ctx context.Context) any { return ctx.Value(tenantKey{}) },
 			caller: func(ctx context.Context, c *mpreg.Client) string {
 				ctx = context.WithValue(ctx, tenantKey{}, "tenant")
@@ -120,6 +121,7 @@ func routeMetadataPrograms() []routeProgram {
 		},
 		{
 			name:     "Identity.Worker",
+			want:     "false",
 			function: routeInfo(func(info mpreg.Info) any { return info.Identity.Worker }),
 			caller:   routeCall(),
 		},

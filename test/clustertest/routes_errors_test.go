@@ -46,31 +46,37 @@ func routeErrorPrograms() []routeProgram {
 		},
 		{
 			name:     "unregistered sentinel",
+			want:     "failed/yes, does not match",
 			function: failWith(errUnregistered),
 			caller:   routeErrorIs(errUnregistered),
 		},
 		{
 			name:     "fs.ErrNotExist",
+			want:     "failed/yes, does not match",
 			function: failWith(fs.ErrNotExist),
 			caller:   routeErrorIs(fs.ErrNotExist),
 		},
 		{
 			name:     "io.EOF",
+			want:     "failed/yes, does not match",
 			function: failWith(io.EOF),
 			caller:   routeErrorIs(io.EOF),
 		},
 		{
 			name:     "context.DeadlineExceeded",
+			want:     "failed/yes, does not match",
 			function: failWith(context.DeadlineExceeded),
 			caller:   routeErrorIs(context.DeadlineExceeded),
 		},
 		{
 			name:     "context.Canceled",
+			want:     "failed/yes, does not match",
 			function: failWith(context.Canceled),
 			caller:   routeErrorIs(context.Canceled),
 		},
 		{
 			name:     "os.ErrDeadlineExceeded",
+			want:     "failed/yes, does not match",
 			function: failWith(os.ErrDeadlineExceeded),
 			caller:   routeErrorIs(os.ErrDeadlineExceeded),
 		},
@@ -94,6 +100,7 @@ func routeErrorPrograms() []routeProgram {
 		},
 		{
 			name: "inner code",
+			want: "internal/yes, does not match",
 			function: func(ctx context.Context) error {
 				_, err := mpreg.FromContext(ctx).Call(ctx, "absent")
 				return mpreg.Errorf(mpreg.Internal, "lookup: %w", err)
@@ -102,6 +109,7 @@ func routeErrorPrograms() []routeProgram {
 		},
 		{
 			name: "joined codes",
+			want: "invalid_argument/yes, does not match",
 			function: failWith(errors.Join(
 				mpreg.Errorf(mpreg.InvalidArgument, "first"),
 				mpreg.Errorf(mpreg.NotFound, "second"),
@@ -118,6 +126,7 @@ func routeErrorPrograms() []routeProgram {
 		},
 		{
 			name: "types of details",
+			want: "int64, []interface {}, int64, string, float64, map[string]interface {}",
 			function: failWithDetails(map[string]any{
 				"int":      1,
 				"list":     []string{"a"},

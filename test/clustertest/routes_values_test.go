@@ -85,11 +85,13 @@ func routeSizePrograms() []routeProgram {
 	return []routeProgram{
 		{
 			name:     "large argument",
+			want:     "resource_exhausted/no",
 			function: func(text string) int { return len(text) },
 			caller:   routeCall(oversized),
 		},
 		{
 			name:     "large result",
+			want:     "resource_exhausted/yes",
 			function: func() string { return oversized },
 			caller: func(ctx context.Context, c *mpreg.Client) string {
 				text, err := mpreg.Call[string](ctx, c, "f")
@@ -98,6 +100,7 @@ func routeSizePrograms() []routeProgram {
 		},
 		{
 			name:     "large item",
+			want:     "0 received, resource_exhausted/yes",
 			function: func() iter.Seq2[string, error] { return routeItems(1, oversized, nil) },
 			caller:   routeStream(nil),
 		},

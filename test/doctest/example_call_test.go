@@ -73,6 +73,6 @@ func secureClient(url string) (*mpreg.Client, error) {
 
 // superviseWorkers is called by TestSupervisedWorker.
 func superviseWorkers(server *mpreg.Server) error {
-	err := server.Supervise(2, func() *exec.Cmd { return exec.Command("python3", "worker.py") }, "gpu")
+	err := server.Supervise(2, func() *exec.Cmd { return exec.Command("python3", "worker.py") }, "a100")
 	return err
 }

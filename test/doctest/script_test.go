@@ -196,7 +196,7 @@ func testSupervisedWorker(t *testing.T, python testkit.Interpreter) {
 	testkit.Must(t, superviseWorkers(server))
 	nodetest.Run(t, server)
 
-	client := server.Client().With(mpreg.At("gpu", "zone=a"), mpreg.WaitForRoute(), mpreg.Timeout(patience))
+	client := server.Client().With(mpreg.At("gpu", "a100"), mpreg.WaitForRoute(), mpreg.Timeout(patience))
 	got, err := mpreg.Call[[]float64](t.Context(), client, "predict", [][]int{{1, 2}})
 	if err != nil || !slices.Equal(got, []float64{3}) {
 		t.Errorf("predict = %v, %v, want [3]", got, err)

@@ -159,7 +159,8 @@ var ways = map[string]func(ctx context.Context, c *mpreg.Client, name string) er
 	},
 	"input of optional": func(ctx context.Context, c *mpreg.Client, name string) error {
 		r := mpreg.NewRequest()
-		return leftOut(ctx, c, r, r.Add("echo", r.Add("fail", name)).Optional(0, nil))
+		r.Add("echo", r.Add("fail", name)).Optional(0, nil)
+		return errorOf(c.Do(ctx, r))
 	},
 	"shards": func(ctx context.Context, c *mpreg.Client, name string) error {
 		r := mpreg.NewRequest()

@@ -113,7 +113,7 @@ func TestPartition(t *testing.T) {
 	await("a dead, b dead, c dead, d alive, e alive, f alive", d, e, f)
 	reach(a, b, c)
 	reach(d, e, f)
-	if got, err := a.ran("d"); err == nil || !strings.Contains(err.Error(), "not_found") {
+	if got, err := a.ran("d"); err == nil || !strings.Contains(err.Error(), "no_provider") {
 		t.Errorf("a call into the other half: ran at %v, error %v", got, err)
 	}
 

@@ -130,7 +130,8 @@ func leftZone(t *testing.T, entry int) (n int) {
 				if i == 2 {
 					return nil
 				}
-				return s.Register("get", func() int { testkit.Pass(2 * time.Millisecond); return i }, fmt.Sprint("zone=", i))
+				s.MustRegister("get", func() int { testkit.Pass(2 * time.Millisecond); return i })
+				return s.SetResources(fmt.Sprint("zone=", i))
 			}))
 		quiet := c.Node(entry).Client().With(mpreg.Prefer("zone=0"))
 		noisy := c.Node(entry).Client().With(mpreg.Prefer("zone=0"), mpreg.Header("tenant", "noisy"))

@@ -68,7 +68,7 @@ func mixBuilds(t *testing.T, old, today *version, builds map[string]string, isEx
 	for _, v := range []*version{old, today} {
 		entries[v] = serveCommand(t, v, v.name, "--peers", strings.Join(peers, ","))
 		for _, name := range names {
-			entries[v].mustDo(request{route: "POST /call/mistakes?wait=true&at=build=" + name})
+			entries[v].mustDo(request{route: "POST /call/mistakes?wait=true&at=build-" + name})
 		}
 	}
 	before := runCases(t, builds["released"], entries[old], "released", "released")
@@ -137,7 +137,7 @@ func TestNewPrefixUnderLoad(t *testing.T) {
 		}
 		awaitProvider := func(name string, entries ...*node) {
 			for _, entry := range entries {
-				entry.mustDo(request{route: "POST /call/mistakes?wait=true&at=build=" + name})
+				entry.mustDo(request{route: "POST /call/mistakes?wait=true&at=build-" + name})
 			}
 		}
 		startService := func(name, program string) (provider *node, caller *process) {

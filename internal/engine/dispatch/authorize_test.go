@@ -32,7 +32,7 @@ func (n *node) forbid(loc string) *[]string {
 func hasOnly(executed rpcerr.Executed, locs ...string) enginetest.Script {
 	return func(r *wire.Request) *wire.Response {
 		if !slices.Equal(r.AuthorizedLocs, locs) {
-			return &wire.Response{Error: rpcerr.NoProvider("replaced").WithExecuted(executed).WithDetail(rpcerr.DetailOfferLocs, locs)}
+			return &wire.Response{Error: rpcerr.New(rpcerr.NotFound, executed, "replaced").WithDetail(rpcerr.DetailOfferLocs, locs)}
 		}
 		return enginetest.Result(enginetest.JSON("1"))
 	}
@@ -106,7 +106,7 @@ func TestOnlyAuthorizedRegistrationRuns(t *testing.T) {
 
 		n.connect("next", hasOnly(rpcerr.ExecutedNo, "us"), wire.Offer{Name: "moved", Locs: []string{"us"}})
 		wantValue(t, forwarded("moved", "us"), "1", "next")
-		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.Unavailable, rpcerr.ExecutedNo)
+		testkit.WantError(t, "call", forwarded("moved").Err, rpcerr.NotFound, rpcerr.ExecutedNo)
 	})
 }
 

@@ -45,7 +45,7 @@ class TypedCallTest(unittest.TestCase):
         request = cluster.request()
         first = request.add(quote, 2)
         second = request.add(quote, first["cents"], 1)
-        shards = request.add(quote, 2).at_each("shard=*")
+        shards = request.add(quote, 2).at_each("shard=*", require_shards=2)
         mapped = request.add(quote, request.add("echo", [2, -1]).each()).optional("none")
         failed = request.add(quote, -1).optional()
         results = request.run()

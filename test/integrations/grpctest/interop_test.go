@@ -1,6 +1,7 @@
 package grpctest_test
 
 import (
+	"slices"
 	"context"
 	"errors"
 	"fmt"
@@ -121,10 +122,12 @@ func dialGateway(t *testing.T, address string) *grpc.ClientConn {
 }
 
 // testCases runs all cases, once the service can be reached.
-func testCases(t *testing.T, conn grpc.ClientConnInterface) {
+func testCases(t *testing.T, conn grpc.ClientConnInterface, except ...string) {
 	testkit.Eventually(t, "the service responds", func() bool { return interopCases["empty_unary"].run(t, conn) == nil })
 	for name, c := range interopCases {
-		t.Run(name, func(t *testing.T) { testkit.Must(t, c.run(t, conn)) })
+		if !slices.Contains(except, name) {
+			t.Run(name, func(t *testing.T) { testkit.Must(t, c.run(t, conn)) })
+		}
 	}
 	for range 2 { // a gateway changes its format after the first call
 		testkit.Must(t, failure.Check(patient(t), conn))

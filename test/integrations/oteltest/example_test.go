@@ -66,7 +66,12 @@ func Example_sampled() {
 	stop()
 	check(<-served)
 
-	traces := len(exporter.GetSpans())
+	traces := 0
+	for _, span := range exporter.GetSpans() {
+		if !span.Parent.IsValid() {
+			traces++
+		}
+	}
 	fmt.Println("about 50 of 5,000 calls were traced:", 10 < traces && traces < 110)
 	// Output: about 50 of 5,000 calls were traced: true
 }

@@ -101,7 +101,7 @@ func (k kind[T]) addCases(name string) {
 	}
 	cases["graph with a merge of "+name] = func(c caller) error {
 		r := mpreg.NewRequest()
-		return c.send(r, k.mergeDef.Add(r, k.getDef.Add(r).At(c.first...).AtEach("build=*").RequireShards(1)))
+		return c.send(r, k.mergeDef.Add(r, k.getDef.Add(r).At(c.first...).AtEach("build-*").RequireShards(1)))
 	}
 	if !hasOutputs {
 		return

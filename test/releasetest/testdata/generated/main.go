@@ -1,6 +1,6 @@
 // This program provides and calls a generated service. The tests fill in service.go.tmpl, and run the generator.
 //
-//	generated provide NAME [PEER...]   runs a node with the loc build=NAME, and prints its URL
+//	generated provide NAME [PEER...]   runs a node with the loc build-NAME, and prints its URL
 //	generated call URL FIRST LAST      runs each case at the providers with those names, or at any for "*", and prints its outcome
 //	generated load URLS                calls until the standard input ends, and fails if a call does
 package main
@@ -40,7 +40,7 @@ func locsOf(provider string) []string {
 	if provider == "*" {
 		return nil
 	}
-	return []string{"build=" + provider}
+	return []string{"build-" + provider}
 }
 
 // call prints "right", "error" or "wrong" for each case.
@@ -61,7 +61,7 @@ func call(ctx context.Context, url string, first, last []string) error {
 		}
 	}
 	r := mpreg.NewRequest()
-	mistakes, err := result[[]map[string]string](caller{Context: ctx, client: client}, r, r.Add("mistakes").AtEach("build=*").RequireShards(1))
+	mistakes, err := result[[]map[string]string](caller{Context: ctx, client: client}, r, r.Add("mistakes").AtEach("build-*").RequireShards(1))
 	for _, ofProvider := range mistakes {
 		for name, got := range ofProvider {
 			outcomes[name] = "wrong argument " + got

@@ -22,7 +22,7 @@ func provide(ctx context.Context, name string, peers []string) error {
 	if err != nil {
 		return err
 	}
-	impl, loc := new(service), "build="+name
+	impl, loc := new(service), "build-"+name
 	if err := errors.Join(RegisterService(s, impl, loc), s.Register("mistakes", impl.takeMistakes, loc)); err != nil {
 		return err
 	}

@@ -29,12 +29,12 @@ func (k *checks) errors(c *mpreg.Client, node string) {
 
 	var e *mpreg.Error
 	_, err = c.Call(k.ctx, "nothing")
-	if !errors.Is(err, mpreg.NotFound) || !errors.As(err, &e) || e.Executed != mpreg.ExecutedNo {
-		k.report("no function", err, mpreg.NotFound)
+	if !lacksProvider(err) {
+		k.report("no function", err, "no provider")
 	}
 	_, err = c.With(mpreg.At("nowhere")).Call(k.ctx, "add", 1, 2)
-	if !errors.Is(err, mpreg.NotFound) || !errors.As(err, &e) || e.Executed != mpreg.ExecutedNo {
-		k.report("no node with a loc", err, mpreg.NotFound)
+	if !lacksProvider(err) {
+		k.report("no node with a loc", err, "no provider")
 	}
 	_, err = c.With(mpreg.WithClusterID("another")).Call(k.ctx, "add", 1, 2)
 	if !errors.Is(err, mpreg.WrongCluster) || !errors.As(err, &e) || e.Executed != mpreg.ExecutedNo {
@@ -89,3 +89,9 @@ func (k *checks) late(c *mpreg.Client, limit time.Duration) bool {
 
 // newKey returns a key that no call had before.
 func newKey() string { return rand.Text() }
+
+// lacksProvider accepts the errors of both versions, as docs/UPGRADING.md advises.
+func lacksProvider(err error) bool {
+	e, ok := errors.AsType[*mpreg.Error](err)
+	return ok && e.Executed == mpreg.ExecutedNo && (e.Code == mpreg.NotFound || e.Code == mpreg.Unavailable && e.Details["no_provider"] == true)
+}

@@ -16,8 +16,10 @@ import (
 	"os"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/interop"
 	pb "google.golang.org/grpc/interop/grpc_testing"
+	"google.golang.org/grpc/status"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/mpreggrpc"
@@ -65,7 +67,10 @@ func runCases(conn grpc.ClientConnInterface) {
 	} {
 		do(context.Background(), pb.NewTestServiceClient(conn))
 	}
-	interop.DoUnimplementedService(context.Background(), pb.NewUnimplementedServiceClient(conn))
+	_, err := pb.NewUnimplementedServiceClient(conn).UnimplementedCall(context.Background(), new(pb.Empty))
+	if status.Code(err) != codes.Unavailable { // see docs/UPGRADING.md
+		log.Fatalf("a service without a provider: %v", err)
+	}
 	must(failure.Check(context.Background(), conn))
 	fmt.Println("passed")
 }
