@@ -101,7 +101,7 @@ func (r *rivals) contests(loc string) bool { return r.byKey[route.KeyOf(loc)] !=
 // avoidRivals returns choice, or a replacement if it is a standby that has rivals.
 func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, err error) {
 	r := p.rivalsOf(&q.Query, q.node)
-	if len(r.byKey) == 0 || choice.Forbidden {
+	if len(r.byKey) == 0 || choice.Forbidden && r.best == nil {
 		return choice, nil
 	}
 	contested := r.best
