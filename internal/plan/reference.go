@@ -91,7 +91,9 @@ func (c *collector) collectOptions(i int, mode Mode) error {
 // collectNotNull records which arguments of command i must not get null.
 func (c *collector) collectNotNull(i int, byPointer map[string]*Binding) error {
 	cmd := &c.cmds[i]
-	for _, entry := range slices.Compact(slices.Sorted(slices.Values(cmd.Options.NotNull))) {
+	entries := slices.Clone(cmd.Options.NotNull)
+	slices.Sort(entries)
+	for _, entry := range slices.Compact(entries) {
 		pointer, depth := entry, 0
 		for byPointer[pointer] == nil && strings.HasSuffix(pointer, "/*") {
 			pointer, depth = strings.TrimSuffix(pointer, "/*"), depth+1
