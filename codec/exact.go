@@ -249,7 +249,7 @@ func lossCheck(s *source) func(reflect.Value) error {
 				return false
 			}
 			part, isReached := fieldAt(reflect.New(f.Type.Elem()), g.index[len(f.Index):])
-			return isReached && !(g.omitEmpty && g.isEmpty(part)) && g.isZero == nil
+			return isReached && (!g.omitEmpty || !g.isEmpty(part)) && g.isZero == nil
 		}
 		if f.Type.Kind() == reflect.Pointer && slices.ContainsFunc(s.fields, isWithin) && !slices.ContainsFunc(s.fields, isAlwaysWritten) {
 			pointers = append(pointers, f.Index)

@@ -76,7 +76,7 @@ func (l *lossFinder) mayCrashReader(t types.Type) bool {
 // isWatched reports whether a field matters for the changes to an argument. Marshal methods read unexported fields too, but those
 // of a protobuf message or of a library's value, such as a time, are not its caller's data.
 func (l *lossFinder) isWatched(owner types.Type, f field) bool {
-	return (isMutex(f.Type()) || !f.isLocal()) && (f.Exported() || !isMessage(owner) && !(l.isLibrary(owner) && isOpaque(owner)))
+	return (isMutex(f.Type()) || !f.isLocal()) && (f.Exported() || !isMessage(owner) && (!l.isLibrary(owner) || !isOpaque(owner)))
 }
 
 // mayBeMap reports whether t is a map, or an any, which may hold one.

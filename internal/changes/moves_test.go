@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )
 
 type (
@@ -71,7 +73,7 @@ func TestSortingATreeVisitsEachNodeOnce(t *testing.T) {
 		return *n
 	}
 	allocations := func(depth int) float64 {
-		return testing.AllocsPerRun(1, func() { changesOf(t, new(newThread(depth)), (*thread).sort) })
+		return allocs.PerRun(t, 1, func() { changesOf(t, new(newThread(depth)), (*thread).sort) })
 	}
 	wantDirectResult(t, func() thread { return newThread(60) }, (*thread).sort)
 	if small, large := allocations(15), allocations(60); large > 6*small {

@@ -88,7 +88,7 @@ func (r *Regions) visit(p *Plan, v reflect.Value, depthLeft int) {
 		r.add(v, p.elem.typ.Size())
 		r.visit(p.elem, v.Elem(), depthLeft-1)
 	case p.form == sliceForm:
-		r.add(v, uintptr(v.Len())*p.elem.typ.Size()) //nolint:gosec // a length is not negative
+		r.add(v, uintptr(v.Len())*p.elem.typ.Size())
 		r.visitElements(p, v, depthLeft)
 	default:
 		r.add(v, 1)

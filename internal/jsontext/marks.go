@@ -1,6 +1,9 @@
 package jsontext
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // Mark is white space that no encoder writes. Before a value, it tells a generated function what JSON cannot, such as that a
 // null is not a nil pointer; see codec/exact.go. Every other reader ignores it.
@@ -11,7 +14,7 @@ func HasMarks(data []byte) bool { return bytes.Contains(data, []byte(Mark)) }
 
 // Marks returns the number of marks that begin the white space before the value at i, and the index of the first.
 func Marks(data []byte, i int) (count, start int) {
-	for start = i; start > 0 && bytes.IndexByte([]byte(" \t\r\n"), data[start-1]) >= 0; {
+	for start = i; start > 0 && strings.IndexByte(" \t\r\n", data[start-1]) >= 0; {
 		start--
 	}
 	for bytes.HasPrefix(data[start+count*len(Mark):i], []byte(Mark)) {

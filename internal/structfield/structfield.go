@@ -166,13 +166,6 @@ func (f *Field) dominates(same []Field) bool {
 
 // IsFlattened reports whether JSON has the fields of f, an embedded struct, in place of f itself.
 func (f *Field) IsFlattened() bool {
-	return f.embedsStruct() && KeyIn(f.Tag) == ""
-}
-
-// KeyIn returns the key that a tag gives its field in JSON, or "". It is "-" for a hidden field too.
-func KeyIn(tag reflect.StructTag) string {
-	if name, _, _ := strings.Cut(tag.Get("json"), ","); isValidTagName(name) {
-		return name
-	}
-	return ""
+	name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+	return f.embedsStruct() && (name == "" || !isValidTagName(name))
 }

@@ -147,10 +147,6 @@ type tally map[string]int
 
 // differences calls each service directly and through client, and describes the outcomes that differ. The seed also
 // chooses the codec.
-func differences(ctx context.Context, client *mpreg.Client, seed uint64) []string {
-	return make(tally).differences(ctx, client, seed)
-}
-
 func (counts tally) differences(ctx context.Context, client *mpreg.Client, seed uint64) (found []string) {
 	ctx = mpreg.NewContext(ctx, client.With(mpreg.UseCodec([]codec.Codec{nil, codec.JSON{}, codec.CBOR{}}[seed%3])))
 	for _, c := range cases {

@@ -161,10 +161,10 @@ type Quoted struct {
 }
 
 // Nested has no key if its outer pointer leads to nil, so its calls must then fail.
-type (
-	Nested struct{ *Outer }
-	Outer  struct{ *Record } //nolint:revive // see Nested
-)
+type Nested struct{ *Outer }
+
+// Outer is the middle level of [Nested].
+type Outer struct{ *Record }
 
 // A Model has what the rows of a database usually do, and hides nothing from JSON.
 type Model struct {

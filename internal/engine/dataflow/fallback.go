@@ -56,7 +56,7 @@ func (f *Fallbacks) isRequested(index int) bool {
 }
 
 // failed reports whether a command's result is a fallback.
-func (f *Fallbacks) failed(index int) bool { return f.replaced != nil && f.replaced[index] }
+func (f *Fallbacks) failed(index int) bool { return len(f.replaced) > 0 && f.replaced[index] }
 
 // LeftOut returns the failed optional calls and the missing shards.
 func (f *Fallbacks) LeftOut() []wire.LeftOut { return f.leftOut }

@@ -1,10 +1,10 @@
 package grpctest_test
 
 import (
-	"slices"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
