@@ -73,6 +73,9 @@ func declared(declaration ast.Decl, names map[string]string) {
 	}
 }
 
+// removedNames are the names that only the previous release has. .ci/api requires an upgrade step to spell each of them.
+var removedNames = map[string]bool{"mpreg.Isolated": true}
+
 // TestNames: each mpreg.X, mpregtest.X and mpreggrpc.X in the documents exists. A page with Python code may also
 // name what the Python package exports.
 func TestNames(t *testing.T) {
@@ -88,7 +91,8 @@ func TestNames(t *testing.T) {
 		for _, match := range name.FindAllStringSubmatch(text, -1) {
 			found++
 			inPython := match[1] == "mpreg" && d.blocks("python") != nil && strings.Contains(pythonNames, `"`+match[2]+`"`)
-			if _, ok := packages[match[1]][match[2]]; !ok && !inPython {
+			isRemoval := d.name == "docs/UPGRADING.md" && removedNames[match[0]]
+			if _, ok := packages[match[1]][match[2]]; !ok && !inPython && !isRemoval {
 				t.Errorf("%s names %s, which is not there", d.name, match[0])
 			}
 		}
