@@ -37,6 +37,7 @@ type node struct {
 // startNode runs a node with the functions that setup registers, and returns when
 // it is reachable.
 func startNode(ctx context.Context, cfg mpreg.Config, opts []mpreg.ServerOption, setup ...func(*mpreg.Server) error) (*node, error) {
+	cfg.Insecure = hostIP() != localhost.ip // only the benchmark's own namespaces reach an emulated link
 	s, err := mpreg.NewServer(cfg, append(opts, mpreg.WithLogger(logger))...)
 	if err != nil {
 		return nil, err
@@ -115,6 +116,8 @@ func await(ctx context.Context, check func() error) error {
 
 // connectNode returns a client that is connected to the node at a URL.
 func connectNode(ctx context.Context, url string, opts ...mpreg.ClientOption) (*mpreg.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // a rejected client keeps trying
+	defer cancel()
 	c := mpreg.NewClient(url, append(opts, mpreg.WithLogger(logger))...)
 	if err := c.Ready(ctx); err != nil {
 		return nil, closedBecause(err, c)
