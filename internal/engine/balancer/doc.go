@@ -17,7 +17,7 @@
 //
 // # Reading order
 //
-// Start with query.go, picker.go and pick.go. Then prefer.go, overflow.go, rivals.go, owner.go and follower.go each
+// Start with query.go, picker.go and pick.go. Then prefer.go, overflow.go, conflicts.go, owner.go and follower.go each
 // add a routing rule. wait.go covers missing providers, shards.go expands fan-outs, and explain.go describes routing without running
 // anything. docs/internals/load.md explains the health policy.
 package balancer

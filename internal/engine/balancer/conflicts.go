@@ -11,34 +11,35 @@ import (
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
-// This file keeps a call from treating different shards as replicas. Registrations are rivals if they match a call and have
+// This file keeps a call from treating different shards as replicas. Registrations conflict if they match a call and have
 // different values for a key that the call does not name, such as region=eu and region=us. The resources of their nodes do
-// not count. The call is refused if a rival is among its best matches, unless it prefers a registration that is none. It
-// never uses one as a standby.
+// not count. The call is refused if one of its best matches has a conflict, unless it prefers a registration without one. A
+// conflicting registration is never its standby.
 
-// rivals describes the rivals of one call.
-type rivals struct {
-	byKey map[string]*rivalry // empty if there are none
-	best  *rivalry            // one in which a best match takes part, or nil
+// conflicts describes the conflicts of one call.
+type conflicts struct {
+	byKey map[string]*conflict // empty if there are none
+	best  *conflict            // one in which a best match takes part, or nil
 }
 
-// A rivalry is about one key.
-type rivalry struct {
+// A conflict is about one key.
+type conflict struct {
 	one, other []string // the locs with that key of two registrations; other is nil while all agree
 	rank       int      // the best rank of a registration with the key
 }
 
-var noRivals = new(rivals)
+var noConflicts = new(conflicts)
 
-// rivalsOf returns the rivals among the registrations that match q, whether or not its caller may use them. node is the only node that counts, or "".
-func (p *Picker) rivalsOf(q *route.Query, node string) *rivals {
-	var all *rivals
+// conflictsOf returns the conflicts among the registrations that match q, whether or not its caller may use them.
+// node is the only node that counts, or "".
+func (p *Picker) conflictsOf(q *route.Query, node string) *conflicts {
+	var all *conflicts
 	memo := p.cluster.Routes.Memo(q)
 	if memo != nil {
-		all, _ = memo.Load().(*rivals)
+		all, _ = memo.Load().(*conflicts)
 	}
 	if all == nil {
-		if all = p.findRivals(q, ""); memo != nil {
+		if all = p.findConflicts(q, ""); memo != nil {
 			memo.Store(all)
 		}
 	}
@@ -48,16 +49,16 @@ func (p *Picker) rivalsOf(q *route.Query, node string) *rivals {
 	if len(all.byKey) == 0 || node == "" {
 		return all
 	}
-	return p.findRivals(q, node)
+	return p.findConflicts(q, node)
 }
 
-// findRivals implements rivalsOf.
-func (p *Picker) findRivals(q *route.Query, node string) *rivals {
+// findConflicts implements conflictsOf.
+func (p *Picker) findConflicts(q *route.Query, node string) *conflicts {
 	function, named := q.Function, q.Locs
 	if !p.offers.HasKeyBeyond(function, named) && !p.cluster.Routes.HasKeyBeyond(function, named) {
-		return noRivals
+		return noConflicts
 	}
-	r := &rivals{byKey: make(map[string]*rivalry)}
+	r := &conflicts{byKey: make(map[string]*conflict)}
 	bestRank := math.MaxInt
 	p.newShardScope(node, function).eachMatch(named, func(offered, _ []string) bool {
 		rank := route.ExtraLocs(offered, named)
@@ -76,7 +77,7 @@ func (p *Picker) findRivals(q *route.Query, node string) *rivals {
 }
 
 // add records the sorted locs of a matching registration.
-func (r *rivals) add(offered, named []string, rank int) {
+func (r *conflicts) add(offered, named []string, rank int) {
 	for len(offered) > 0 {
 		key, n := route.KeyOf(offered[0]), 1
 		for key != "" && n < len(offered) && route.KeyOf(offered[n]) == key {
@@ -87,7 +88,7 @@ func (r *rivals) add(offered, named []string, rank int) {
 		switch k := r.byKey[key]; {
 		case key == "", route.NamesKey(named, key):
 		case k == nil:
-			r.byKey[key] = &rivalry{one: values, rank: rank}
+			r.byKey[key] = &conflict{one: values, rank: rank}
 		default:
 			if k.rank = min(k.rank, rank); !slices.Equal(k.one, values) {
 				k.other = values
@@ -96,30 +97,31 @@ func (r *rivals) add(offered, named []string, rank int) {
 	}
 }
 
-func (r *rivals) contests(loc string) bool { return r.byKey[route.KeyOf(loc)] != nil }
+func (r *conflicts) involves(loc string) bool { return r.byKey[route.KeyOf(loc)] != nil }
 
-// avoidRivals returns choice, or a replacement if it is a standby that has rivals.
-func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, err error) {
-	r := p.rivalsOf(&q.Query, q.node)
+// avoidConflicts returns choice, or a replacement if it is a standby that has a conflict.
+func (p *Picker) avoidConflicts(choice cluster.Choice, q *Query, tried []*route.Node) (_ cluster.Choice, err error) {
+	r := p.conflictsOf(&q.Query, q.node)
+	// A conflict among the best matches comes before a denial, which would name a shard that the caller has not chosen.
 	if len(r.byKey) == 0 || choice.Forbidden && r.best == nil {
 		return choice, nil
 	}
-	contested := r.best
-	if choice.Preferred && !slices.ContainsFunc(p.locsOf(choice.Target, q.Function, q.preferredLocs()), r.contests) {
+	found := r.best
+	if choice.Preferred && !slices.ContainsFunc(p.locsOf(choice.Target, q.Function, q.preferredLocs()), r.involves) {
 		return choice, nil
 	}
-	if contested == nil && p.rivalryOf(r, choice, q) != nil {
+	if found == nil && p.conflictOf(r, choice, q) != nil {
 		plain := *q
 		plain.prefer, plain.BestRank = nil, true
 		if choice, err = p.lookUp(&plain, tried); err != nil {
 			return choice, err
 		}
-		contested = p.rivalryOf(r, choice, q)
+		found = p.conflictOf(r, choice, q)
 	}
-	if contested == nil {
+	if found == nil {
 		return choice, nil
 	}
-	locs := registry.SortedSet(slices.Concat(contested.one, contested.other))
+	locs := registry.SortedSet(slices.Concat(found.one, found.other))
 	examples := fmt.Sprintf("%q and %q", locs[0], locs[1])
 	if q.Permitted != nil { // the caller must not learn the locs of others
 		examples = route.KeyOf(locs[0]) + "NAME"
@@ -129,9 +131,9 @@ func (p *Picker) avoidRivals(choice cluster.Choice, q *Query, tried []*route.Nod
 			"if they only label replicas, make them resources of the nodes, or omit the \"=\"", q.Function, examples)
 }
 
-// rivalryOf returns a rivalry in which the chosen registration takes part, or nil. A loc that the caller itself prefers is
+// conflictOf returns a conflict in which the chosen registration takes part, or nil. A loc that the caller itself prefers is
 // its choice.
-func (p *Picker) rivalryOf(r *rivals, choice cluster.Choice, q *Query) *rivalry {
+func (p *Picker) conflictOf(r *conflicts, choice cluster.Choice, q *Query) *conflict {
 	locs := q.Locs
 	if choice.Preferred {
 		locs = q.preferredLocs()
