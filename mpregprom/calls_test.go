@@ -85,10 +85,6 @@ func TestOutcomes(t *testing.T) {
 	for i := range 5 {
 		_, _ = client.Call(t.Context(), fmt.Sprint("pya", i))
 	}
-	_, _ = client.With(mpreg.WaitForRoute(), mpreg.Timeout(200*time.Millisecond)).Call(t.Context(), "pya")
-	fanOut := mpreg.NewRequest()
-	fanOut.Add("pya").AtEach("shard=*").RequireShards(2)
-	_, _ = client.Do(t.Context(), fanOut)
 	painted := testkit.Later(func() (mpreg.Value, error) { return client.Call(t.Context(), "paint") })
 	worker.Respond(worker.NextCall(), "1")
 	testkit.Must(t, (<-painted).Err)
@@ -96,7 +92,7 @@ func TestOutcomes(t *testing.T) {
 	want := []string{
 		"calls_total{paint ok local} 1", "calls_total{pay 2001 local} 1", "calls_total{pay failed local} 1",
 		"calls_total{pay internal local} 1", "calls_total{pay invalid_argument local} 1", "calls_total{pay ok local} 2",
-		"calls_total{unknown deadline_exceeded local} 1", "calls_total{unknown not_found local} 5", "calls_total{unknown unavailable local} 1",
+		"calls_total{unknown not_found local} 5",
 	}
 	var got []string
 	testkit.Eventually(t, "all calls are counted", func() bool { // the caller may have its answer before
@@ -106,6 +102,24 @@ func TestOutcomes(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+}
+
+// TestOutagesAreFailures checks that a wait in vain and a fan-out without its shards do not count as misspelled names.
+func TestOutagesAreFailures(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var metrics *prometheus.Registry
+		c := mpregtest.NewCluster(t, 1, mpregtest.Setup(func(_ int, s *mpreg.Server) error {
+			metrics = register(t, s)
+			return nil
+		}))
+		client := c.Client()
+		_, _ = client.With(mpreg.WaitForRoute(), mpreg.Timeout(time.Second)).Call(t.Context(), "pay")
+		r := mpreg.NewRequest()
+		r.Add("pay").AtEach("shard=*").RequireShards(2)
+		_, _ = client.Do(t.Context(), r)
+		synctest.Wait()
+		expectLines(t, metrics, "calls_total", "calls_total{unknown deadline_exceeded local} 1", "calls_total{unknown unavailable local} 1")
+	})
 }
 
 // TestNames: functions can have any name, those of mpregprom too.
