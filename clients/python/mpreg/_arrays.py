@@ -42,16 +42,14 @@ class Array:
     shape: tuple[int, ...]
     tag: int | None  # None for booleans, which have no typed array
     data: memoryview
-    nullable: bool = False  # NaN and the infinities are null in JSON, instead of an error
 
     def tolist(self) -> Any:
         import numpy
 
-        array = numpy.frombuffer(self.data, _format(self.tag)).reshape(self.shape)
-        return (numpy.where(numpy.isfinite(array), array, numpy.array(None)) if self.nullable else array).tolist()
+        return numpy.frombuffer(self.data, _format(self.tag)).reshape(self.shape).tolist()
 
 
-def from_numpy(array: Any, nullable: bool = False) -> Array | None:
+def from_numpy(array: Any) -> Array | None:
     """Copies an array, or returns None if its elements are neither numbers of up to 64 bits nor booleans."""
     import numpy
 
@@ -60,12 +58,7 @@ def from_numpy(array: Any, nullable: bool = False) -> Array | None:
         return None
     # Unlike tobytes, numpy's allocator asks for huge pages, which makes a large copy several times faster.
     data = numpy.array(array, _format(tag), order="C")
-    return Array(array.shape, tag, data.reshape(-1).view("u1").data, nullable)
-
-
-def as_nullable(value: Any) -> Any:
-    """Returns a value whose arrays of floats have the JSON form that pydantic gives to their lists."""
-    return _map(value, lambda array: from_numpy(array, nullable=True) if array.dtype.kind == "f" else array)
+    return Array(array.shape, tag, data.reshape(-1).view("u1").data)
 
 
 @functools.cache
@@ -86,13 +79,32 @@ def is_binary(value: Any) -> bool:
     return bool(value.ndim > 0 and value.dtype.kind in "biuf" and value.dtype.itemsize <= 8)
 
 
-def are_all_binary(value: Any) -> bool:
-    """Reports whether a value holds arrays, and only binary ones. An iterator rules that out, as it may hold others."""
+def only_lists(serialize: Callable[[Any], Any], value: Any) -> bool:
+    """Reports whether a serializer does no more than call tolist on the arrays of a value, which then stay binary.
+
+    Listing an image takes a thousand times as long as sending it, so the serializer gets arrays that skip the work.
+    """
+    if type(value) in SCALARS or not imported_numpy():
+        return False
+    # An iterator rules it out, because it can be read only once.
     arrays = [leaf for leaf in leaves(value) if hasattr(leaf, "__array_interface__") or hasattr(leaf, "__next__")]
-    return bool(arrays) and all(map(is_binary, arrays))
+    if not (arrays and all(map(is_binary, arrays))):
+        return False
+    if serialize is imported_numpy().ndarray.tolist:
+        return True
+    jsonable = importlib.import_module("pydantic_core").to_jsonable_python
+    fields = vars(value) if hasattr(value, "__dict__") else value
+    with contextlib.suppress(Exception), _stand_ins(value) as copy:  # code that uses the list may raise anything
+        return bool(jsonable(serialize(copy)) == jsonable(fields, fallback=_marker))
+    return False
 
 
-def marker(array: Any) -> list[str]:
+def equals_list(array: Any, listed: Any) -> bool:
+    """Reports whether a list has the elements of an array, with their types: True, 1 and 1.0 are equal."""
+    return isinstance(listed, list) and array.tolist() == listed and repr(array[:1].tolist()) == repr(listed[:1])
+
+
+def _marker(array: Any) -> list[str]:
     """Returns what pydantic writes for the placeholder of an array's elements."""
     return [f"\0the elements of array {id(array)}"]
 
@@ -107,12 +119,12 @@ _Placeholder = type("Placeholder", (_List,), dict.fromkeys(_READERS.split()))
 
 
 @contextlib.contextmanager
-def stand_ins(value: Any) -> Iterator[Any]:
+def _stand_ins(value: Any) -> Iterator[Any]:
     """Yields a copy of a value in which tolist returns a placeholder for each array."""
     issued: list[tuple[weakref.ref[Any], Any]] = []
 
     def placeholder(array: Any) -> Any:
-        result = _Placeholder(marker(array))
+        result = _Placeholder(_marker(array))
         issued.append((weakref.ref(result), array))
         return result
 

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, overload
 from ._client import View, outcome
 from ._connection import Message
 from ._errors import UNAVAILABLE, Error, log, not_executed
-from ._exchange import Exchange
 from ._graph import Graph, Results
 from ._loops import POLL_INTERVAL, post, runs_here
 from ._streams import Interrupt, Stream
@@ -142,7 +141,7 @@ class BlockingRequest(Graph):
         window = Window() if interrupt else None
         read_item = self._item_reader() if interrupt else None
         upload = self._upload(None)
-        exchange = Exchange(self._message(), self._options, window, upload)
+        exchange = self._exchange(window, upload)
         if self._options.on_event is not None:
             exchange.on_event = functools.partial(inbox.put, _Kind.EVENT)
         if window:

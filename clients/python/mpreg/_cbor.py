@@ -6,27 +6,18 @@ placeholders before cbor2 sees them, in both directions.
 
 from __future__ import annotations
 
-import dataclasses
 import datetime
 import os
 from collections.abc import Iterator
 from typing import Any
 
 from . import _arrays
-from ._normalize import Set
+from ._nested import Members
 
 _LARGE = 16 << 10  # bytes
 _BYTES, _TEXT, _TAG = 2, 3, 6  # major types
 _SET, _DATE = 258, 1004
 _PLACEHOLDER = 0x6D707267  # a tag that never leaves this module
-
-
-@dataclasses.dataclass(frozen=True)
-class _LongPair:
-    """The content of a nullable array. Its list has a longer head than it needs, which is how a node recognizes it."""
-
-    shape: list[int]
-    elements: Any
 
 
 def _head(major: int, argument: int) -> bytes:
@@ -35,23 +26,20 @@ def _head(major: int, argument: int) -> bytes:
     return bytes([major << 5 | info]) + argument.to_bytes(size, "big")
 
 
-def write(value: Any) -> list[bytes | memoryview]:
-    """Returns the encoding of a normalized value, in pieces."""
+def write(value: Any, is_simple: bool = False) -> list[bytes | memoryview]:
+    """Returns the encoding of a normalized value, in pieces. A simple one has no bytes, sets or arrays."""
     import cbor2
 
     marker = os.urandom(16)
     large: list[bytes | memoryview] = []
 
-    def write_other(encoder: Any, part: _LongPair | datetime.date) -> None:
-        if isinstance(part, _LongPair):
-            encoder.write(b"\x98\x02")
-            encoder.encode(part.shape)
-            encoder.encode(part.elements)
-        else:  # cbor2 5.4 does not know dates
-            encoder.encode(cbor2.CBORTag(_DATE, part.isoformat()))
+    def write_date(encoder: Any, date: datetime.date) -> None:  # cbor2 5.4 does not know dates
+        encoder.encode(cbor2.CBORTag(_DATE, date.isoformat()))
 
     try:
-        encoded = cbor2.dumps(_prepare(value, cbor2.CBORTag, marker, large), default=write_other)
+        if is_simple:
+            return [cbor2.dumps(value, default=write_date)]
+        encoded = cbor2.dumps(_prepare(value, cbor2.CBORTag, marker, large), default=write_date)
     except cbor2.CBOREncodeError as error:
         raise ValueError(str(error)) from error
     first, *rest = encoded.split(cbor2.dumps(marker))
@@ -68,6 +56,8 @@ def _prepare(value: Any, tagged: Any, marker: bytes, large: list[bytes | memoryv
     """
     if isinstance(value, dict):
         return {key: _prepare(member, tagged, marker, large) for key, member in value.items()}
+    if isinstance(value, Members):
+        return tagged(_SET, _prepare(list(value), tagged, marker, large))
     if isinstance(value, list):
         return value if _is_flat(value) else [_prepare(member, tagged, marker, large) for member in value]
     if isinstance(value, bytes | memoryview):
@@ -75,20 +65,16 @@ def _prepare(value: Any, tagged: Any, marker: bytes, large: list[bytes | memoryv
             return bytes(value)
         large.append(value)
         return marker
-    if isinstance(value, Set):
-        return tagged(_SET, _prepare(value.members, tagged, marker, large))
     if not isinstance(value, _arrays.Array):
         return value
     if value.tag is None:
         return tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), list(map(bool, value.data))])
     flat = tagged(value.tag, _prepare(value.data, tagged, marker, large))
-    if value.nullable:
-        return tagged(_arrays.MULTIDIMENSIONAL, _LongPair(list(value.shape), flat))
     return flat if len(value.shape) == 1 else tagged(_arrays.MULTIDIMENSIONAL, [list(value.shape), flat])
 
 
 def _is_flat(values: list[Any]) -> bool:
-    return {list, dict, bytes, Set, _arrays.Array}.isdisjoint(map(type, values))
+    return {list, dict, bytes, Members, _arrays.Array}.isdisjoint(map(type, values))
 
 
 def read(data: memoryview, budget: _arrays.RowBudget) -> Any:

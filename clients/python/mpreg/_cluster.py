@@ -107,7 +107,7 @@ class Request(Graph):
         read_item = self._item_reader()
         here = asyncio.get_running_loop()
         upload = self._upload(here)
-        exchange = Exchange(self._message(), self._options, window, upload)
+        exchange = self._exchange(window, upload)
         loop = self._client.loop_for(here)
         items: asyncio.Queue[Any] = asyncio.Queue()  # bounded by the stream's window
         exchange.on_item = items.put_nowait if loop is here else functools.partial(post, here, items.put_nowait)
@@ -135,7 +135,7 @@ class Request(Graph):
     async def _execute(self) -> Message:
         here = asyncio.get_running_loop()
         upload = self._upload(here)
-        exchange = Exchange(self._message(), self._options, upload=upload)
+        exchange = self._exchange(None, upload)
         loop = self._client.loop_for(here)
         if loop is here and self._options.on_event is None and upload is None:
             return await self._client.execute(exchange)

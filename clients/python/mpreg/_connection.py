@@ -52,6 +52,8 @@ class State(enum.Enum):
 class Listener(Protocol):
     """Receives the messages that precede a request's response."""
 
+    reads_decimals: bool
+
     def item_received(self, message: Message, size: int) -> None: ...
 
     def event_received(self, event: Message) -> None: ...
@@ -104,6 +106,7 @@ class Connection:
         self._websocket = websocket
         self._settings = settings
         self._on_message = on_message
+        self.is_for_decimals: Callable[[Message], bool] | None = None  # decides that for the messages of a worker
         self._pending: dict[str, Pending] = {}
         self._last_id = 0
         self._missed = False  # a request was given up since bytes last arrived
@@ -221,6 +224,8 @@ class Connection:
     def _receive(self, data: str | memoryview, size: int) -> None:
         try:
             message = decode(data)
+            if self._reads_decimals(message):
+                message = decode(data, keep_digits=True)
         except DecodeError as failure:
             self._undecodable(failure)
             return
@@ -240,6 +245,13 @@ class Connection:
             pending.listener.pull_received(message.get("bytes", 0))
         elif pending.listener is not None:
             pending.listener.event_received(message)
+
+    def _reads_decimals(self, message: Message) -> bool:
+        """Reports whether the values of a message are for a Decimal, which a float would round."""
+        if message.get("role") not in ("rpc-response", "rpc-item"):
+            return self.is_for_decimals is not None and self.is_for_decimals(message)
+        pending = self._pending.get(message.get("u", ""))
+        return pending is not None and pending.listener is not None and pending.listener.reads_decimals
 
     def _undecodable(self, failure: DecodeError) -> None:
         if not failure.u:  # some request would wait forever

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import dis
 import enum
 import functools
 import importlib
-import itertools
-from collections.abc import Callable, Iterator, Mapping
+import re
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
-from ._dumping import NOT_SCHEMAS
+NOT_SCHEMAS = ("metadata", "default", "serialization", "config", "expected", "members", "json_schema_input_schema")
+RECORDS = frozenset({"model", "dataclass", "typed-dict", "definition-ref"})  # the last may stand for any of the others
 
 _INPUT_VALIDATORS = frozenset({"function-before", "function-wrap", "function-plain"})
 _JSON_TYPES = {"str": "string", "int": "integer", "float": "number", "bool": "boolean", "list": "array"}
-_SPELLING = bytes.maketrans(b"-_", b"+/"), b"\r\n"  # the variants of base64
+_HEX = re.compile("(0x)?([0-9a-fA-F]{2})+")
 
 Node = Mapping[str, Any]  # of a core schema
 
@@ -25,11 +25,9 @@ class Form(enum.IntEnum):
     """What a schema declares about the JSON form of its values. A higher form takes precedence."""
 
     DEFAULT = 0
-    NESTED = 1  # nothing itself, but a value may hold models
-    LISTED = 2  # the serializer numpy.ndarray.tolist
-    COMPUTED = 3  # a serializer that cannot tell the modes apart, but may return models
-    POSSIBLE = 4  # a serializer for both modes, whose result may depend on the mode
-    DECLARED = 5
+    LISTED = 1  # the serializer numpy.ndarray.tolist
+    ALWAYS = 2  # a serializer for both modes
+    DECLARED = 3  # one for JSON
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,41 +36,25 @@ class BytesForm:
 
     is_declared: Callable[[str], bool] = lambda _: True
     encoder: Any = None  # as of pydantic.Base64Bytes, which decodes even bytes
-    has_validator: bool = False  # it gets the bytes first, and may encode them itself
 
-    def encoded(self, data: bytes) -> bytes:
-        """Returns bytes as pydantic expects them. Older callers send them encoded already."""
-        if not self.encoder or self.has_validator:
-            return data
-        with contextlib.suppress(Exception):  # an encoder may raise anything
-            again = self.encoder.encode(self.encoder.decode(data))
-            if again and again.translate(*_SPELLING).lower() == data.translate(*_SPELLING).lower():
-                return data
-        return bytes(self.encoder.encode(data))
+    def is_ambiguous(self, text: str) -> bool:
+        """Reports whether text that is not in the declared form could be hex as well as base64."""
+        return len(text) % 4 == 0 and _HEX.fullmatch(text) is not None
 
 
 @dataclasses.dataclass(frozen=True)
 class Forms:
-    """What a class declares for its instances as a whole, and for those fields whose form is not the default."""
+    """What a class declares about the JSON form of its instances."""
 
-    whole: Form
-    fields: Mapping[str, tuple[str, Form]]  # the key in a message and the form, by name
+    has_serializer: bool = False
+    serializes_whole: bool = False  # it has a serializer for the instance, or is a root model with one
     parsed: frozenset[str] = frozenset()  # the keys of the fields with a declared form that their validation reads back
-    extra: Form = Form.NESTED  # the form of undeclared fields
+    validated: frozenset[str] = frozenset()  # the keys of the fields with a validator that gets its input first
     aliases: frozenset[tuple[str, str]] = frozenset()  # the names and aliases in its TypedDicts and dataclasses
     has_validator: bool = True  # it, or a class in it, may have a validator of any kind
     has_strict_choice: bool = False  # a union in it has several classes, and a strict one among them
-    reads_mode: bool = False  # one of its serializers asks for the mode, as to mask a field only in JSON
-    names_mode: bool = False  # one of them has that name in its code, perhaps for a field
     has_input_validator: bool = False  # a validator gets its input before pydantic; in a dataclass, also a field's
-    encoded: frozenset[str] = frozenset()  # the keys of the fields that have an encoder
     bytes_forms: Mapping[str, BytesForm | None] = dataclasses.field(default_factory=dict)  # by key
-    encoders: frozenset[Any] = frozenset()  # those of Base64Bytes and the like, at any depth
-    writes_nan_as_null: bool = True  # its setting ser_json_inf_nan asks for no other form
-
-    @functools.cached_property
-    def has_serializer(self) -> bool:
-        return max(self.whole, self.extra, *(form for _, form in self.fields.values())) > Form.NESTED
 
 
 def _finish(cls: Any, names: dict[str, Any] | None = None) -> bool:
@@ -97,12 +79,27 @@ def _is_finished(cls: Any) -> bool:
 def forms_of(cls: Any) -> Forms:
     """Returns the forms of a model or a pydantic dataclass. It has none as long as pydantic cannot finish it."""
     is_finished = getattr(cls, "__pydantic_complete__", True) or _finish(cls)
-    return _finished_forms(cls) if is_finished else Forms(Form.DEFAULT, {})
+    return _finished_forms(cls) if is_finished else Forms()
 
 
 @functools.lru_cache(maxsize=4096)
 def _finished_forms(cls: Any) -> Forms:
     return SchemaReader(cls.__pydantic_core_schema__).forms()
+
+
+@functools.lru_cache(maxsize=4096)
+def hidden_by_subclass(subclass: Any, base: Any) -> str | None:
+    """Names a part of base for which subclass has another serializer or exclusion, which that of base would skip."""
+    if getattr(subclass, "model_dump", None) is not getattr(base, "model_dump", None):
+        return "the whole"
+    _finish(subclass)
+    _finish(base)
+    own, declared = (SchemaReader(cls.__pydantic_core_schema__).hiding() for cls in (subclass, base))
+    return next((name for name in declared if not own.get(name, set()) <= declared[name]), None)
+
+
+def nodes(root: Any) -> Iterator[Any]:
+    return SchemaReader(root).nodes(root)
 
 
 class SchemaReader:
@@ -112,44 +109,55 @@ class SchemaReader:
         self._root = root
         self._definitions = {definition["ref"]: definition for definition in root.get("definitions", ())}
 
-    def forms(self) -> Forms:
-        """Returns the forms of the class that the root describes."""
+    def _layers(self) -> tuple[list[Node], Node, Node]:
+        """Returns the nodes of the root's class and its validators, the one within them, and the settings."""
         schema = self._root
-        whole = Form.DEFAULT
         config: Node = {}
-        validates = False
-        root = None  # the only field of a root model
         outer: list[Node] = []
-        # The fields are within the nodes of the class and of its validators.
-        while not (root or schema["type"] in ("model-fields", "dataclass-args", "any")):
+        while schema["type"] not in ("model-fields", "dataclass-args", "any"):
             config = schema.get("config", config)
             outer.append(schema)
-            whole = max(whole, _own_form(schema, config))
-            validates |= schema["type"] in _INPUT_VALIDATORS
-            root = schema["schema"] if schema.get("root_model") else None
             schema = self._inner(schema) or {"type": "any"}
+            if outer[-1].get("root_model"):
+                break
+        return outer, schema, config
+
+    def forms(self) -> Forms:
+        """Returns the forms of the class that the root describes."""
+        outer, schema, config = self._layers()
         self._finish_classes(schema)
-        if schema["type"] == "dataclass-args":
-            validates |= any(node["type"] in _INPUT_VALIDATORS for node in self.nodes(schema))
-        named = {} if root else _fields(schema)
-        keyed = {"root": root} if root else {_key(name, field): field for name, field in named.items()}
-        naming_mode = [node["serialization"] for node in (*outer, *self.nodes(schema)) if _names_mode(node)]
+        is_root = any(node.get("root_model") for node in outer)
+        keyed = {"root": schema} if is_root else {_key(name, field): field for name, field in _fields(schema).items()}
+        validated = frozenset(key for key, field in keyed.items() if reads_input(field, {}, self))
+        has_serializer = bool(self.form(schema, config))
+        whole = any(_own_form(node, config) for node in outer) or (is_root and has_serializer)
         return Forms(
-            whole=max(whole, self.form(root, config)),
-            fields={name: (_key(name, f), form) for name, f in named.items() if (form := self.form(f, config))},
+            has_serializer=whole or has_serializer,
+            serializes_whole=whole,
             parsed=frozenset(key for key, field in keyed.items() if self.reads_back(field, config)),
-            extra=max(Form.NESTED, self.form(schema.get("extras_schema"), config)),
+            validated=validated,
             aliases=self._aliases(list(keyed.values())),
             has_validator=self.has_validator(),
             has_strict_choice=self._has_strict_choice(),
-            reads_mode=any(map(_reads_mode, naming_mode)),
-            names_mode=bool(naming_mode),
-            has_input_validator=validates,
-            encoded=frozenset(key for key, field in keyed.items() if any(map(has_encoder, self.nodes(field)))),
-            bytes_forms={key: self.bytes_form(field) for key, field in keyed.items()},
-            encoders=self.encoders(self._root, deep=True),
-            writes_nan_as_null=config.get("ser_json_inf_nan", "null") == "null",
+            has_input_validator=any(node["type"] in _INPUT_VALIDATORS for node in outer)
+            or (schema["type"] == "dataclass-args" and bool(validated)),
+            bytes_forms={key: self.bytes_form(field, config) for key, field in keyed.items()},
         )
+
+    def hiding(self) -> dict[str, set[Any]]:
+        """Returns the serializers and exclusions of the root's class as a whole, and of each field."""
+
+        def found(parts: Iterable[Node]) -> set[Any]:
+            rules = set()
+            for node in parts:
+                if (serializer := node.get("serialization")) and not is_pydantics(serializer):
+                    rules.add(getattr(function := serializer.get("function"), "__func__", function))
+                rules |= {node.get("serialization_exclude"), node.get("serialization_exclude_if")} - {None, False}
+            return rules
+
+        outer, schema, _ = self._layers()
+        fields = {f"the field {name!r}": found(self.nodes(f, deep=True)) for name, f in _fields(schema).items()}
+        return fields | {"the whole": found([*outer, *([schema] if fields else self.nodes(schema, deep=True))])}
 
     def _finish_classes(self, fields: Node) -> None:
         """Finishes the classes that name an enclosing one, which their own module may lack."""
@@ -194,29 +202,25 @@ class SchemaReader:
 
     def reads_back(self, root: Any, config: Node) -> bool:
         """Reports whether a schema has a declared form, and a validator or a setting that can decode text."""
-        decoders = _INPUT_VALIDATORS | ({"bytes"} if "val_json_bytes" in config else set())
-        decodes = any(node["type"] in decoders for node in self.nodes(root))
+        decodes = reads_input(root, config, self)
         declared = [n for n in self.nodes(root) if _own_form(n, config) is Form.DECLARED and not has_encoder(n)]
         # Bytes that are only beside a declared form, such as a mask, are still base64.
         has_plain_bytes = self._may_hold_bytes(root) and not self._may_hold_bytes(declared)
         return decodes and bool(declared) and not has_plain_bytes
 
-    def bytes_form(self, root: Any) -> BytesForm | None:
+    def bytes_form(self, root: Any, config: Node) -> BytesForm | None:
         """Returns the form that all the bytes in a schema share, if they have an encoder or may be hex."""
         nodes = list(self.nodes(root))
-        validates = any(node["type"] in _INPUT_VALIDATORS for node in nodes)
-        encoded = [node for node in nodes if has_encoder(node)]
-        encoders = set(self.encoders(encoded))
+        encoded = [node for node in nodes if has_encoder(node) and self._count_bytes(node)]
+        encoders = {node["serialization"]["function"].__self__.encoder for node in encoded}
         if len(encoders) == 1 and self._count_bytes(encoded) == self._count_bytes(root):
-            return BytesForm(encoder=encoders.pop(), has_validator=validates)
-        computed = [node for node in nodes if _own_form(node, {}) in (Form.COMPUTED, Form.POSSIBLE)]
-        if validates and computed and self._count_bytes(computed) >= self._count_bytes(root):
-            return BytesForm(lambda text: any(_writes_hex(node, text) for node in computed))
+            return BytesForm(encoder=encoders.pop())
+        if config.get("val_json_bytes") == "hex" and self._count_bytes(root):
+            return BytesForm(lambda text: _HEX.fullmatch(text) is not None and text == text.lower())
+        serialized = [n for n in nodes if _own_form(n, {}) and self._may_hold_bytes(n) and _writes_hex(n)]
+        if serialized and reads_input(root, {}, self) and self._count_bytes(serialized) >= self._count_bytes(root):
+            return BytesForm(lambda text: any(_writes_hex(node, text) for node in serialized))
         return None
-
-    def encoders(self, root: Any, deep: bool = False) -> frozenset[Any]:
-        encoded = (node for node in self.nodes(root, deep) if has_encoder(node) and self._count_bytes(node))
-        return frozenset(node["serialization"]["function"].__self__.encoder for node in encoded)
 
     def _count_bytes(self, root: Any) -> int:
         return sum(node["type"] == "bytes" for node in self.nodes(root))
@@ -233,7 +237,8 @@ class SchemaReader:
         if not schema or not (serialized or owner):
             return schema
         if "anyOf" in schema and not owner:  # the schema of a model has its serializer already
-            return schema if all(_is_class(part) and forms_of(part["cls"]).whole for part in serialized) else {}
+            are_models = all(_is_class(part) and forms_of(part["cls"]).serializes_whole for part in serialized)
+            return schema if are_models else {}
         config = node.get("config", config)
         if (returned := _returned(node, schema, config)) is not None:
             return returned
@@ -265,8 +270,13 @@ class SchemaReader:
                     pending.append(unvisited.pop(part.get("schema_ref"), None))
 
 
-def _writes_hex(node: Node, text: str) -> bool:
-    """Reports whether text is hex as a node's serializer writes it. Only running the serializer can tell."""
+def _writes_hex(node: Node, text: str = "") -> bool:
+    """Reports whether a node's serializer writes bytes as hex, and if text is given, as exactly that.
+
+    Only running the serializer can tell.
+    """
+    if not text:
+        return any(_writes_hex(node, sample) for sample in ("abcdef", "ABCDEF", "0xabcdef", "0xABCDEF"))
     with contextlib.suppress(Exception):  # a serializer may raise anything
         data, serializer = bytes.fromhex(text.removeprefix("0x")), node["serialization"]
         if serializer.get("is_field_serializer"):  # there is no model yet
@@ -278,22 +288,10 @@ def _writes_hex(node: Node, text: str) -> bool:
     return False
 
 
-def _names_mode(node: Node) -> bool:
-    code = getattr(node.get("serialization", {}).get("function"), "__code__", None)
-    return code is not None and not {"mode", "mode_is_json"}.isdisjoint(code.co_names)
-
-
-def _reads_mode(serializer: Node) -> bool:
-    if not serializer.get("info_arg"):
-        return False
-    code = serializer["function"].__code__
-    # The name is that of a field if info is used only for other attributes. If it is passed on, a helper may mask.
-    position = 1 + serializer.get("is_field_serializer", False) + (serializer["type"] == "function-wrap")
-    info = set(code.co_varnames[position : code.co_argcount])  # empty for *args
-    steps = ((load.argrepr.split(", "), use) for load, use in itertools.pairwise(dis.get_instructions(code)))
-    # One instruction may load two variables, and the next one then applies to the second.
-    uses = (use.argval if use.opname == "LOAD_ATTR" and v[-1] in info else None for v, use in steps if info & set(v))
-    return not info or not {None, "mode", "mode_is_json"}.isdisjoint(uses)
+def reads_input(root: Any, config: Node, reader: SchemaReader | None = None) -> bool:
+    """Reports whether a validator or a setting gets the input of a schema first, and so may decode text."""
+    decoders = _INPUT_VALIDATORS | ({"bytes"} if "val_json_bytes" in config else set())
+    return any(node["type"] in decoders for node in (reader or SchemaReader(root)).nodes(root))
 
 
 def _is_class(node: Node) -> bool:
@@ -323,8 +321,10 @@ def _returned(node: Node, schema: dict[str, Any], config: Node) -> dict[str, Any
     serializer = node.get("serialization")
     if _own_form(node, config) <= Form.LISTED or has_encoder(node):
         return None
-    if not serializer:  # the model's settings ask for hex or for a timestamp
-        return {"type": "string" if node["type"] == "bytes" else "number"}
+    if not serializer:  # the model's settings ask for a timestamp
+        return {"type": "number"}
+    if "contentEncoding" in schema and _writes_hex(node):
+        return schema
     function = serializer.get("function")
     if function is None:  # as for SerializeAsAny
         return {"type": "string"} if serializer["type"] in ("to-string", "format", "str") else None
@@ -341,24 +341,27 @@ def _returned(node: Node, schema: dict[str, Any], config: Node) -> dict[str, Any
 
 def _own_form(schema: Node, config: Node) -> Form:
     """Returns what one node of a core schema declares."""
-    kind = schema["type"]
-    if kind == "bytes" and config.get("ser_json_bytes") == config.get("val_json_bytes") == "hex":
+    if has_numeric_times(schema["type"], config) or has_encoder(schema):
         return Form.DECLARED
+    serializer = schema.get("serialization")
+    if not serializer or is_pydantics(serializer):
+        return Form.DEFAULT
+    if not serializer.get("when_used", "").startswith("json"):
+        return Form.ALWAYS
+    return Form.LISTED if getattr(serializer.get("function"), "__qualname__", "") == "ndarray.tolist" else Form.DECLARED
+
+
+def has_numeric_times(kind: str, config: Node) -> bool:
+    """Reports whether settings ask for a number in place of the text of a time or duration."""
     if kind == "timedelta" and config.get("ser_json_timedelta", "iso8601") != "iso8601":
-        return Form.DECLARED
-    if kind in ("datetime", "date", "time", "timedelta") and config.get("ser_json_temporal", "iso8601") != "iso8601":
-        return Form.DECLARED
-    serializer = schema.get("serialization", {})
+        return True
+    return kind in ("datetime", "date", "time", "timedelta") and config.get("ser_json_temporal", "iso8601") != "iso8601"
+
+
+def is_pydantics(serializer: Node) -> bool:
+    """Reports whether a serializer is that of one of pydantic's own types, which declares nothing for the user."""
     function = serializer.get("function")
-    if has_encoder(schema):
-        return Form.DECLARED
-    # The serializers of pydantic's own types, such as secrets, declare nothing on the user's behalf.
-    if serializer and not (getattr(function, "__module__", None) or "").startswith("pydantic."):
-        if serializer.get("when_used", "").startswith("json"):
-            return Form.LISTED if getattr(function, "__qualname__", None) == "ndarray.tolist" else Form.DECLARED
-        sees_mode = serializer["type"] != "function-plain" or serializer.get("info_arg")
-        return Form.POSSIBLE if sees_mode else Form.COMPUTED
-    return Form.NESTED if kind in ("model", "dataclass", "any", "is-instance", "function-plain") else Form.DEFAULT
+    return (getattr(getattr(function, "func", function), "__module__", None) or "").startswith("pydantic.")
 
 
 def has_encoder(schema: Node) -> bool:

@@ -11,11 +11,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, SupportsIndex, TypeVar, cast, overload
 
 from ._errors import Error, from_wire
+from ._exchange import Exchange
 from ._normalize import escape
 from ._options import Options, to_count, to_key, to_locs, to_seconds
 from ._typed import Async, Definition, Function, P, R, Streaming, definition_of
 from ._upload import Upload
 from ._values import Arguments, Reference, Source, json_form
+from ._window import Window
 
 if TYPE_CHECKING:  # a default keeps the plain annotation Command valid, but typing has it only from Python 3.13
     import typing_extensions
@@ -289,6 +291,10 @@ class Graph:
 
     def _upload(self, caller: asyncio.AbstractEventLoop | None) -> Upload | None:
         return None if self._source is None else Upload(self._source.value, caller)
+
+    def _exchange(self, window: Window | None, upload: Upload | None) -> Exchange:
+        reads_decimals = any(definition.result.decimal for definition in self._definitions.values())
+        return Exchange(self._message(), self._options, window, upload, reads_decimals)
 
     def _message(self) -> dict[str, Any]:
         """Returns the fields of the request."""

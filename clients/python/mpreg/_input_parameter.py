@@ -33,7 +33,7 @@ class InputParameter:
         if origin is InputFile:
             return cls(position, _BYTES, is_file=True)
         if origin is Input:
-            return cls(position, translator.input_item(arguments[0] if arguments else Any), is_file=False)
+            return cls(position, translator.translate(arguments[0] if arguments else Any), is_file=False)
         optional = (origin is typing.Union or origin is types.UnionType) and len(arguments) == 1
         return cls.of(position, arguments[0], translator) if optional or origin is typing.Annotated else None
 

@@ -9,21 +9,31 @@ import json
 import marshal
 import re
 import uuid
+from collections.abc import Callable
 from typing import Any
 
 from ._arrays import Array
-from ._normalize import Set
 
 # The output is ASCII, so its length is its size, and an unpaired surrogate cannot break the websocket's UTF-8.
 dumps = json.JSONEncoder(allow_nan=False, separators=(",", ":")).encode
 _dumps_sorted = json.JSONEncoder(sort_keys=True).encode
-_NON_STRING_KEY = re.compile(r'"(?:-?\d[\d.e+-]*|true|false|null)":')
+# The second of two equal keys follows a comma, and looking for that is faster.
+_NON_STRING_KEY = re.compile(r',"(?:-?\d[\d.e+-]*|true|false|null)":')
 
 
-def plain(value: Any) -> str | None:
+def _only_as_text(value: Any) -> Any:
+    if (text := as_text(value)) is value:
+        raise TypeError
+    return text
+
+
+_dumps_with_text = json.JSONEncoder(allow_nan=False, separators=(",", ":"), default=_only_as_text).encode
+
+
+def plain(value: Any, encode: Callable[[Any], str] = dumps) -> str | None:
     """Returns the text of a value that consists only of JSON's own types, and otherwise None. It runs in C."""
     try:
-        text = dumps(value)
+        text = encode(value)
         if _NON_STRING_KEY.search(text):
             # The encoder writes the keys 1 and "1" alike. Sorting fails for any dict that mixes the two kinds.
             _dumps_sorted(value)
@@ -49,17 +59,32 @@ def write(value: Any) -> str:
     """Returns the JSON form of a normalized value. It raises ValueError if there is none."""
     if isinstance(value, Array):
         value = value.tolist()
-    elif isinstance(value, Set):
-        value = value.members
     if isinstance(value, list):
-        return plain(value) or "[" + ",".join(map(write, value)) + "]"
+        return plain(value, _dumps_with_text) or "[" + ",".join(map(write, value)) + "]"
     if isinstance(value, dict):
-        return _object(value)
+        return plain(value, _dumps_with_text) or _object(value)
     if isinstance(value, decimal.Decimal):
         return str(value)
     if isinstance(value, float) and plain(value) is None:
         raise ValueError(f"JSON cannot represent {value}; it needs the package cbor2 and a node that supports CBOR")
     return dumps(as_text(value))
+
+
+class Number(float):
+    """A JSON number that a float would spell differently. Decimal and pydantic get its digits from str."""
+
+    __slots__ = ("_text",)
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+
+    def __str__(self) -> str:
+        return str(self._text)
+
+
+def keep_digits(text: str) -> float:
+    number = float(text)
+    return number if repr(number) == text else Number(text)
 
 
 def as_text(value: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Walks the containers, dataclasses and pydantic models that hold other values."""
+"""The containers and wrappers in which a value is on its way to being sent, and a walk through them."""
 
 from __future__ import annotations
 
@@ -9,6 +9,42 @@ from typing import Any
 
 SCALARS = frozenset({type(None), bool, int, float, str})
 SEQUENCES = (list, tuple, deque)
+
+
+class Members(list[Any]):
+    """The members of a set, which may no longer be hashable."""
+
+
+class Text(str):
+    """The JSON form of a value, for a serializer to look at. If it passes the text on, the value itself is sent."""
+
+    value: Any
+
+    def __new__(cls, text: str, value: Any = None) -> Text:
+        result = super().__new__(cls, text)
+        result.value = value
+        return result
+
+
+class Declared:
+    """A model, or a list of models, that pydantic is to write as instances of cls."""
+
+    def __init__(self, value: Any, cls: Any) -> None:
+        self.value, self.cls = value, cls
+
+
+class Dumped:
+    """What pydantic has made of an annotated value."""
+
+    def __init__(self, value: Any) -> None:
+        self.value = value
+
+
+class Unsendable:
+    """Stands for a part that fails the call. pydantic would take an exception for a sign to try another serializer."""
+
+    def __init__(self, reason: str) -> None:
+        self.reason = reason
 
 
 def leaves(value: Any) -> Iterator[Any]:

@@ -1,7 +1,7 @@
 """Reduces a Python value to the few types that the JSON and CBOR encoders know.
 
 The result is a copy, so the caller may change the original afterwards. It consists of None, bool, int, float, str,
-bytes, datetime, date, Decimal, UUID, list, dict, Set and Array.
+bytes, datetime, date, Decimal, UUID, list, dict, Members and Array.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import dataclasses
 import datetime
 import decimal
 import enum
+import itertools
 import json
 import pathlib
 import uuid
@@ -18,9 +19,11 @@ from collections.abc import AsyncIterable, Collection, Iterator, Mapping
 from typing import Any
 
 from . import _arrays, _models
-from ._nested import SCALARS, leaves
+from ._nested import SCALARS, Declared, Dumped, Members, Text, Unsendable
 
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
+_NORMAL = SCALARS | {dict, list, datetime.datetime, datetime.date, decimal.Decimal, uuid.UUID}
+_MINUTE = datetime.timedelta(minutes=1)
 _INPUT_HINT = "; only one positional argument of call or stream can be an input stream"
 
 
@@ -28,21 +31,15 @@ class Reference:
     """A placeholder for a value that the node fills in."""
 
 
-@dataclasses.dataclass(frozen=True)
-class Set:
-    """The members of a set, which may no longer be hashable."""
-
-    members: list[Any]
-
-
 class Normalizer:
     """Normalizes one value. It raises TypeError or ValueError, with the position, for a part that cannot be sent."""
 
     def __init__(self, pointer: str, refs: dict[str, Reference] | None = None) -> None:
         self.size = 0  # a lower bound of the encoded size
+        self.is_simple = True  # it has no bytes, sets or arrays, which need more than cbor2 does by itself
         self._pointer, self._refs = pointer, refs
         self._path: list[Any] = []
-        self._model: Any = None  # the innermost pydantic model around the current part
+        self._model: Any = None  # the class of the innermost pydantic model around the current part
 
     def normalize(self, value: Any) -> Any:
         try:
@@ -62,17 +59,18 @@ class Normalizer:
             return self._value(value.value)
         if isinstance(value, (dict, Mapping)):  # the first check is much faster, and a tuple is faster than a union
             return self._mapping(value)
+        if isinstance(value, (Members, set, frozenset)):
+            return self._set(value)
         if isinstance(value, (list, tuple, range, deque)):
             return self._list(value)
-        if isinstance(value, (set, frozenset)):
-            return self._set(value)
-        if isinstance(value, (bytes, bytearray, memoryview)):
-            data = bytes(value)
-            self.size += len(data)
-            return data
-        if isinstance(value, _arrays.Array):
-            self.size += len(value.data)
-            return value
+        if isinstance(value, (bytes, bytearray, memoryview, _arrays.Array)):
+            return self._binary(value)
+        if isinstance(value, Dumped):
+            return self._dumped(value.value, value.__class__)
+        if isinstance(value, Declared):
+            return self._models(value.value, value.cls)
+        if isinstance(value, Text):
+            return self._value(value.value)
         if isinstance(value, Reference) and self._refs is not None:
             self._refs[self._position()] = value
             return None
@@ -80,6 +78,27 @@ class Normalizer:
         if numpy and isinstance(value, numpy.ndarray | numpy.generic):
             return self._numpy(value)
         return self._object(value)
+
+    def _binary(self, value: Any) -> Any:
+        self.is_simple = False
+        if isinstance(value, _arrays.Array):
+            self.size += len(value.data)
+            return value
+        self.size += len(data := bytes(value))
+        return data
+
+    def _models(self, value: Any, cls: type) -> Any:
+        dumped = _models.dump_all(value, cls) if type(value) is list else _models.dump(value, cls)
+        if _models.dumps_copy(cls) and (size := _size_if_normal(dumped)):
+            self.size += size
+            return dumped
+        return self._dumped(dumped, cls)
+
+    def _dumped(self, value: Any, cls: type) -> Any:
+        outer, self._model = self._model, cls
+        value = self._value(value)
+        self._model = outer
+        return value
 
     def _list(self, values: Collection[Any]) -> list[Any]:
         if SCALARS.issuperset(map(type, values)):
@@ -105,12 +124,13 @@ class Normalizer:
         self.size += len(result)
         return result
 
-    def _set(self, values: Collection[Any]) -> Set:
+    def _set(self, values: Collection[Any]) -> Members:
+        self.is_simple = False
         try:
             values = sorted(values)  # so that equal sets have equal encodings
-        except TypeError:
+        except (TypeError, ValueError):
             values = list(values)
-        return Set(self._list(values))
+        return Members(self._list(values))
 
     def _numpy(self, value: Any) -> Any:
         if hasattr(value, "mask"):
@@ -131,11 +151,10 @@ class Normalizer:
             return value
         if isinstance(value, pathlib.PurePath) or type(value).__module__ == "ipaddress":
             return str(value)
-        if _models.is_model(value.__class__):
-            outer, self._model = self._model, value
-            fields = self._value(_models.dump(value))
-            self._model = outer
-            return fields
+        if _models.is_written_by_pydantic(value.__class__):
+            return self._models(value, value.__class__)
+        if isinstance(value, Unsendable):
+            raise ValueError(f"cannot send {self._position()}: {value.reason}")
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             return {f.name: self._part(f.name, getattr(value, f.name)) for f in dataclasses.fields(value)}
         hint = _INPUT_HINT if is_source(value) else ""
@@ -144,9 +163,9 @@ class Normalizer:
         )
         if self._model is None and not _models.is_pydantic_value(value):
             raise unsupported
-        if isinstance(value, Iterator) and _models.is_dumped_iterator(value):
-            if any(callable(getattr(leaf, "read", None)) for leaf in leaves(self._model)):
-                raise TypeError(f"cannot send {self._position()}: the model holds a file{_INPUT_HINT}")
+        if callable(getattr(value, "read", None)):
+            raise TypeError(f"cannot send {self._position()}: the model holds a file{_INPUT_HINT}")
+        if isinstance(value, Iterator):
             return self._list(list(value))
         try:
             value = _models.dump_field(self._model, value)
@@ -161,9 +180,33 @@ class Normalizer:
             raise ValueError(f"cannot send {self._position()}: {value!r} is not a valid time: {error}") from None
         if offset is None:
             raise ValueError(f"cannot send {self._position()}: the datetime has no time zone; set its tzinfo")
-        if offset % datetime.timedelta(minutes=1):  # RFC 3339 has no seconds in an offset
+        if offset % _MINUTE:  # RFC 3339 has no seconds in an offset
             return value.astimezone(datetime.timezone.utc)
         return value
+
+
+def _size_if_normal(value: Any) -> int:
+    """Returns the number of parts of a value that needs no change, or else 0.
+
+    It looks at a whole level at a time, so that the rows of a long list cost no Python code each.
+    """
+    size, level = 0, [value]
+    while level:
+        size += len(level)
+        classes = set(map(type, level))
+        of: dict[type, Any] = dict.fromkeys((dict, list, datetime.datetime, decimal.Decimal), ())
+        if not classes <= _NORMAL:
+            return 0
+        for cls in classes & of.keys():
+            of[cls] = level if len(classes) == 1 else [part for part in level if type(part) is cls]
+        offsets = set(map(datetime.datetime.utcoffset, of[datetime.datetime]))
+        if any(offset is None or offset % _MINUTE for offset in offsets):
+            return 0
+        keys = set(itertools.chain.from_iterable(of[dict]))
+        if not ({str}.issuperset(map(type, keys)) and all(map(decimal.Decimal.is_finite, of[decimal.Decimal]))):
+            return 0
+        level = list(itertools.chain.from_iterable(itertools.chain(map(dict.values, of[dict]), of[list])))
+    return size
 
 
 def is_source(value: Any) -> bool:

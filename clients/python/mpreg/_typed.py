@@ -13,6 +13,7 @@ from ._function import declared_name, provided_name
 from ._signature import annotated_signature, published, translator_of
 from ._types import Mismatch, Type, collection, null_as_empty
 from ._values import Reference
+from ._writers import argument_writer
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -45,7 +46,7 @@ class Definition:
             log.warning("mpreg: calls of %r cannot convert their results to %s", self.name, ", ".join(unchecked))
 
         parameters = self._signature.parameters.values()
-        self._writers = [(p, writer) for p in parameters if (writer := translator.writer(p.annotation))]
+        self._writers = [(p, writer) for p in parameters if (writer := argument_writer(translator, p.annotation))]
         self._defaults = {p.name: p.default for p in parameters if published(p.default) is not None}
 
     def arguments(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Sequence[Any], Mapping[str, Any]]:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable
 from typing import Annotated, Any
 
 from . import _forms, _serializers
+from ._nested import Dumped
 
 Validator = Callable[[Any], Any]
 
@@ -24,7 +25,6 @@ class Compiled:
     validate: Validator
     write: Callable[[Any], Any] | None = None  # returns a value in its declared form, if the annotation has one
     parses: bool = False  # validate reads that form, so that text need not be base64
-    decodes_bytes: bool = False  # validate decodes even bytes, as for pydantic.Base64Bytes
     written: Callable[[dict[str, Any]], dict[str, Any]] = dict  # returns what write makes of a JSON Schema
     bytes_form: _forms.BytesForm | None = None
 
@@ -39,6 +39,23 @@ def has_rules(marked: Any) -> bool:
 def is_field(value: Any) -> bool:
     """Reports whether a value is the result of pydantic.Field."""
     return _inherits(value, "FieldInfo")
+
+
+def is_excluded(annotation: Any, default: Any) -> bool:
+    """Reports whether a field has Field(exclude=True), in its annotation or as its default."""
+    marks = *getattr(annotation, "__metadata__", ()), default
+    return any(is_field(mark) and mark.exclude is True for mark in marks)
+
+
+def has_decorators(cls: type) -> bool:
+    """Reports whether a class that is not pydantic's has methods such as a field_serializer."""
+    if found := getattr(cls, "__pydantic_decorators__", None):  # once pydantic has read the class
+        return bool(found.field_serializers or found.model_serializers or found.computed_fields)
+    return any(_inherits(member, "PydanticDescriptorProxy") for base in cls.__mro__ for member in vars(base).values())
+
+
+def is_input_validator(rule: Any) -> bool:
+    return _inherits(rule, "BeforeValidator", "WrapValidator", "PlainValidator")
 
 
 def with_default(annotation: Any, default: Any) -> Any:
@@ -73,9 +90,9 @@ def rules(metadata: Iterable[Any]) -> list[Any]:
     return found
 
 
-def _adapter(annotation: Any, bytes_as: str) -> Any:
+def _adapter(annotation: Any) -> Any:
     """Returns pydantic 2's adapter for tuple[annotation]. It takes no settings for a dataclass that is not nested."""
-    config = {"arbitrary_types_allowed": True, "ser_json_bytes": bytes_as}
+    config = {"arbitrary_types_allowed": True}
     result = importlib.import_module("pydantic").TypeAdapter(tuple[annotation], config=config)
     if not getattr(result, "pydantic_complete", True):
         raise NameError("the annotation has a name that pydantic cannot resolve")
@@ -95,22 +112,31 @@ def compile_annotation(base: Any, own_rules: list[Any]) -> Compiled | None:
         pydantic = importlib.import_module("pydantic")
         if all(map(_is_for_version_1, marked)):
             return Compiled(on_copy(_version_1_validator(pydantic, annotation)))
-        adapter = _adapter(annotation, "base64")  # so that writing does not fail for bytes beside a serializer
-        reader = _forms.SchemaReader(adapter.core_schema)
-        if encoded := any(map(_forms.has_encoder, reader.nodes(adapter.core_schema))):
-            adapter = _adapter(annotation, "utf8")  # or the bytes would be encoded twice
+        adapter = _adapter(annotation)
         schema = adapter.core_schema
+        reader = _forms.SchemaReader(schema)
         core = _keeping_undeclared_keys(schema)
         from_python = on_copy(core.validate_python) if reader.has_validator() else core.validate_python
         validate = functools.partial(_validate_only_element, from_python, core.validate_json)
     except Exception:  # building a schema runs the annotation's own code
         return None
-    form = reader.form(schema, {})
-    forms = _forms.Forms(form, {}, encoders=reader.encoders(schema, deep=True))
-    write = functools.partial(_serializers.dump_annotated, adapter, forms) if form > form.NESTED else None
+    serializer = functools.cache(lambda: _serializers.Serializer(schema, adapter.serializer))
+    write = functools.partial(_write_only_element, serializer) if reader.form(schema, {}) else None
     element = next(node for node in reader.nodes(schema.get("schema", schema)) if "items_schema" in node)
     written = functools.partial(reader.written, element["items_schema"][0], config={})
-    return Compiled(validate, write, reader.reads_back(schema, {}), encoded, written, reader.bytes_form(schema))
+    return Compiled(validate, write, reader.reads_back(schema, {}), written, reader.bytes_form(schema, {}))
+
+
+def _write_only_element(serializer: Callable[[], _serializers.Serializer], value: Any) -> Any:
+    if value is None:  # which a function may return in spite of its annotation
+        return None
+    # pydantic would send all of a value that has another type than it expects, and only warn.
+    try:
+        return Dumped(serializer().dump((value,), warnings=_serializers.strict_warnings())[0])
+    except ValueError as error:
+        if "Pydantic serializer warnings" not in str(error):
+            raise
+    raise TypeError(f"a {type(value).__name__} does not fit the annotation, whose serializer therefore cannot apply")
 
 
 def _keeping_undeclared_keys(schema: Any) -> Any:

@@ -9,8 +9,9 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from . import _cbor, _json
+from . import _cbor, _json, _models
 from ._arrays import RowBudget, cbor_available
+from ._nested import Declared
 from ._normalize import Normalizer, Reference, escape, is_source
 
 __all__ = [
@@ -41,6 +42,7 @@ class _Rich:
 
     value: Any
     size: int
+    is_simple: bool = False
 
     def __len__(self) -> int:
         return self.size
@@ -52,15 +54,21 @@ Snapshot = str | _Rich
 
 def snapshot(value: Any, pointer: str, refs: dict[str, Reference] | None = None) -> Snapshot:
     """Copies the value at pointer, and adds its references to refs. It raises TypeError or ValueError."""
-    if text := _json.plain(value):
+    if text := _json.plain(value) or _text_of_models(value):
         return text
     normalizer = Normalizer(pointer, refs)
     value = normalizer.normalize(value)
-    if text := _json.plain(value):
+    if normalizer.is_simple and (text := _json.plain(value)):
         return text
-    if _json.has_json_types(value):
+    if normalizer.is_simple and _json.has_json_types(value):
         return _json.write(value)  # which checks that no keys collide
-    return _Rich(value, normalizer.size)
+    return _Rich(value, normalizer.size, normalizer.is_simple)
+
+
+def _text_of_models(value: Any) -> str | None:
+    if isinstance(value, Declared):
+        return _models.json_text(value.value, value.cls, type(value.value) is list)
+    return _models.json_text(value, type(value), is_list=False)
 
 
 def snapshot_list(items: Sequence[Snapshot]) -> Snapshot:
@@ -91,7 +99,7 @@ class _Writer:
         try:
             if not self._attach:
                 return _json.write(value.value)
-            pieces = _cbor.write(value.value)
+            pieces = _cbor.write(value.value, value.is_simple)
         except (ValueError, RecursionError) as error:
             raise ValueError(f"cannot send {pointer}: {error}") from None
         self._pieces += pieces
@@ -201,17 +209,20 @@ class DecodeError(ValueError):
         self.role, self.u = role, u
 
 
-def decode(data: str | bytes | memoryview) -> dict[str, Any]:
-    """Decodes a message, and puts its attachments in place. The result does not refer to data."""
+def decode(data: str | bytes | memoryview, keep_digits: bool = False) -> dict[str, Any]:
+    """Decodes a message, and puts its attachments in place. The result does not refer to data.
+
+    With keep_digits, which is slower, a Decimal can be made of each number without a loss.
+    """
     message: dict[str, Any] = {}
     text: str | bytes = ""
     try:
         if isinstance(data, str) or data[0]:
             text = data if isinstance(data, str) else bytes(data)
-            return _load_object(text)
+            return _load_object(text, keep_digits)
         position = 5 + int.from_bytes(data[1:5], "big")
         text = bytes(data[5:position])
-        message = _load_object(text)
+        message = _load_object(text, keep_digits)
         budget = RowBudget()
         for pointer, length in message.pop("cbor"):
             _replace(message, pointer, _cbor.read(memoryview(data)[position : position + length], budget))
@@ -223,8 +234,8 @@ def decode(data: str | bytes | memoryview) -> dict[str, Any]:
     return message
 
 
-def _load_object(text: str | bytes) -> dict[str, Any]:
-    message = json.loads(text)
+def _load_object(text: str | bytes, keep_digits: bool) -> dict[str, Any]:
+    message = json.loads(text, parse_float=_json.keep_digits if keep_digits else None)
     if not isinstance(message, dict):
         raise ValueError("the message is not a JSON object")
     return message

@@ -7,7 +7,7 @@ import json
 import sys
 import unittest
 from decimal import Decimal
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 from unittest import mock
 
 import mpreg
@@ -52,6 +52,13 @@ def convert(annotation, value, strict=True):
 
     f.__annotations__ = {"x": annotation}
     return Signature(f, strict).bind([value], {})[0][0]
+
+
+def strict_model():
+    class Strict(pydantic.BaseModel, strict=True):
+        pass
+
+    return Strict
 
 
 def sent(value):
@@ -185,7 +192,44 @@ class ScalarTest(unittest.TestCase):
     def test_long_decimal(self):
         text = "1.234567890123456789012"
         self.assertEqual((convert(Decimal, text), convert(Decimal, 19.99)), (Decimal(text), Decimal("19.99")))
-        self.assertRaisesRegex(ArgumentError, "send it as text", convert, Decimal, float(text))
+
+    def test_json_number_keeps_its_digits(self):
+        shapes = [(Decimal, "%s", lambda got: got), (list[Decimal | None], "[%s]", lambda got: got[0])]
+        if pydantic:
+            for base in pydantic.BaseModel, *([strict_model()] if PYDANTIC >= (2, 0) else []):
+                model = pydantic.create_model("Transfer", __base__=base, amount=(Decimal, ...), rate=(float, ...))
+                shapes.append((model, '{"amount": %s, "rate": 1.50}', lambda got: got.amount))
+            shapes.append((pydantic.condecimal(gt=0), "%s", lambda got: got))
+        for annotation, form, part in shapes:
+            for text in "1.123456789012345678", "19.90", "1E+400", "0.1":
+                with self.subTest(annotation, text=text):
+                    number = _values.decode('{"n": %s}' % (form % text), keep_digits=True)["n"]
+                    self.assertEqual(str(part(convert(annotation, number))), text)
+
+    @unittest.skipUnless(pydantic, "needs pydantic")
+    def test_integer_is_no_duration(self):
+        delta, nanoseconds = datetime.timedelta, 30_000_000_000
+        hold = pydantic.create_model("Hold", ttl=(delta, ...))
+        holds = pydantic.create_model("Holds", all=(dict[str, list[hold | None]], ...))
+        checked = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Checked", [("ttl", delta | None)]))
+        shapes = [(hold, {"ttl": nanoseconds}), (holds, {"all": {"k": [{"ttl": 30}]}})]
+        if PYDANTIC >= (2, 0):
+            shapes += [(checked, {"ttl": 30}), (Annotated[delta, pydantic.Field(gt=delta(0))], nanoseconds)]
+        for annotation, value in shapes:
+            with self.subTest(annotation):
+                self.assertRaisesRegex(ArgumentError, "nanoseconds in Go", convert, annotation, value)
+        for value, seconds in ("PT30S", 30), (30.0, 30), (0, 0):
+            self.assertEqual(convert(hold, {"ttl": value}).ttl, delta(seconds=seconds))
+        either = pydantic.create_model("Either", ttl=(int | delta, ...))
+        self.assertEqual(convert(either, {"ttl": nanoseconds}).ttl, nanoseconds)
+
+    @needs_pydantic_2
+    def test_validator_gives_an_integer_its_unit(self):
+        delta = datetime.timedelta
+        go = Annotated[delta, pydantic.BeforeValidator(lambda n: delta(microseconds=n // 1000))]
+        model = pydantic.create_model("Hold", ttl=(go, ...), more=(list[go], ...))
+        got = convert(model, {"ttl": 2000, "more": [3000]})
+        self.assertEqual([got.ttl, *got.more, convert(go, 4000)], [delta(microseconds=n) for n in (2, 3, 4)])
 
     def test_default_without_a_json_form(self):
         def f(*, limit: float = float("inf")): ...

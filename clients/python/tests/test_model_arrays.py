@@ -7,9 +7,7 @@ from collections.abc import Iterable
 from typing import Annotated, Any
 from unittest import mock
 
-from mpreg import _values
-
-from .test_fidelity import PYDANTIC, convert, needs_pydantic, needs_pydantic_2, numpy, pydantic, sent
+from .test_fidelity import PYDANTIC, convert, needs_pydantic_2, numpy, pydantic, sent
 from .test_models import in_json, model_of, needs_arrays, received
 
 if PYDANTIC >= (2, 0):
@@ -52,25 +50,17 @@ class ArrayTest(unittest.TestCase):
                     got = convert(outer, received(outer(f={"k": [model(f=array)]}), "cbor")).f["k"][0].f
                     self.assertEqual((got.dtype, got.shape, got.tobytes()), (array.dtype, array.shape, array.tobytes()))
 
-    def test_listed_array_has_null_for_nan_in_json(self):
+    def test_infinity_is_an_error_in_json(self):
         unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
-        array = numpy.float32([0.5, math.nan, -math.inf])
-        nullable = b"\xd8\x28\x98\x02"
-        for model in unbound, *self.models(lambda array: array.tolist()):
+        array = numpy.float32([0.5, -math.inf])
+        for model in unbound, model_of(numpy.ndarray, Arrays), *self.models(lambda array: array.tolist()):
             with self.subTest(model.__name__):
-                self.assertEqual(sent(model(f=array)), {"f": [0.5, None, None]})
-                message = _values.encode_answer("u", "answer", _values.snapshot(model(f=array), ""), attach=True)
-                self.assertIn(nullable, b"".join(message.pieces))
+                self.assertRaisesRegex(ValueError, "JSON cannot represent -inf", sent, model(f=array))
+                self.assertEqual(received(model(f=array), "cbor")["f"].tolist(), [0.5, -math.inf])
 
-    @needs_pydantic(5, "ser_json_inf_nan")
-    def test_nan_in_any_other_array_is_an_error_in_json(self):
-        class Constants(Arrays):
-            model_config = pydantic.ConfigDict(ser_json_inf_nan="constants")
-            f: Annotated[numpy.ndarray, in_json(lambda array: array.tolist())]
-
-        array = numpy.float32([math.nan])
-        for value in array, model_of(numpy.ndarray, Arrays)(f=array), Constants(f=array):
-            self.assertRaisesRegex(ValueError, "JSON cannot represent nan", sent, value)
+    def test_infinity_in_a_computed_list_is_kept(self):
+        for model in self.models(lambda array: (2 * array).tolist()):
+            self.assertEqual(received(model(f=numpy.array([math.inf])), "cbor"), {"f": [math.inf]})
 
     def test_elements_are_not_listed(self):
         classes = []
@@ -79,11 +69,11 @@ class ArrayTest(unittest.TestCase):
         self.assertEqual(received(model(f=[numpy.uint8([1])]), "cbor")["f"][0].dtype, "uint8")
         self.assertNotIn(list, classes)
 
-    @needs_pydantic(5, "ser_json_inf_nan")
     def test_array_is_listed_without_cbor(self):
         for model in self.models(lambda array: array.tolist()):
             with mock.patch("mpreg._arrays.cbor_available", return_value=False):
-                self.assertEqual(sent(model(f=numpy.array([0.5, math.nan]))), {"f": [0.5, None]})
+                self.assertEqual(sent(model(f=numpy.array([0.5]))), {"f": [0.5]})
+                self.assertRaisesRegex(ValueError, "represent nan", sent, model(f=numpy.array([0.5, math.nan])))
 
     def test_union_gets_the_element_type_of_its_member(self):
         small, large = (
@@ -162,14 +152,13 @@ class ArrayTest(unittest.TestCase):
                 with self.subTest(model.__name__, want=want):
                     self.assertEqual(received(model(f=array), "cbor"), {"f": want})
 
-    @needs_pydantic(5, "ser_json_inf_nan")
     def test_array_without_a_binary_form_is_listed(self):
         unbound = model_of(Annotated[numpy.ndarray, in_json(numpy.ndarray.tolist, return_type=Any)], Arrays)
         # Older versions cannot read the signature of a built-in method.
         for model in self.models(numpy.ndarray.tolist) if PYDANTIC >= (2, 10) else [unbound]:
             self.assertEqual(sent(model(f=numpy.array(["2020-02-24"], "datetime64[D]"))), {"f": ["2020-02-24"]})
         for model in self.models(lambda array: array.tolist()):
-            self.assertEqual(sent(model(f=numpy.array(math.nan))), {"f": None})
+            self.assertEqual(sent(model(f=numpy.array(0.5))), {"f": 0.5})
 
     def test_mask_applies_beside_a_listed_array(self):
         for serializer in numpy.ndarray.tolist, lambda array: array.tolist():

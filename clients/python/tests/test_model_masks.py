@@ -1,11 +1,16 @@
 """A serializer, such as a mask, applies even if bytes beside it are not UTF-8, which pydantic's JSON mode rejects."""
 
 import dataclasses
+import datetime
 import unittest
+import warnings
 from collections.abc import Iterable
-from typing import Annotated, NamedTuple
+from decimal import Decimal
+from typing import Annotated, Any, NamedTuple
 
-from .test_fidelity import PYDANTIC, needs_pydantic_2, pydantic, sent
+from mpreg import _values
+
+from .test_fidelity import needs_pydantic_2, pydantic, sent
 from .test_models import CODECS, in_json, model_of, received
 
 if hasattr(pydantic, "AliasChoices"):
@@ -18,13 +23,12 @@ SENT = {"json": "//4=", "cbor": IMAGE}
 
 
 def picture(serializer):
-    """Returns a model with a field named mode. Its class is named for the serializer, as a name gets one warning."""
+    """Returns a model with a field named mode."""
     members = {"__annotations__": {"mode": str, "image": bytes}, "write": model_serializer(mode="wrap")(serializer)}
     return type(serializer.__name__, (BaseModel,), members)(mode="RGB", image=IMAGE)
 
 
 @needs_pydantic_2
-@unittest.skipIf((2, 11) <= PYDANTIC < (2, 13), "pydantic always reuses the serializer of a class")
 class MaskBesideBytesTest(unittest.TestCase):
     def test_serializer_of_the_model(self):
         for when_used in "always", "json":
@@ -50,8 +54,7 @@ class MaskBesideBytesTest(unittest.TestCase):
                 fields = default(self)
                 return fields | {"size": len(fields["image"])}
 
-        with self.assertLogs("mpreg"):
-            self.assertEqual(sent(Scan(image=IMAGE)), {"image": SENT["json"], "size": len(IMAGE)})
+        self.assertEqual(sent(Scan(image=IMAGE)), {"image": SENT["json"], "size": len(IMAGE)})
 
     def test_field_named_mode_is_not_the_mode(self):
         def without_info(self, default):
@@ -64,7 +67,7 @@ class MaskBesideBytesTest(unittest.TestCase):
             return {"size": len(default(self)["image"]), "mode": self.mode if ctx.by_alias else None}
 
         for serializer in without_info, unused_info, other_attribute:
-            with self.subTest(serializer.__name__), self.assertLogs("mpreg"):
+            with self.subTest(serializer.__name__):
                 self.assertEqual(sent(picture(serializer)), {"size": len(IMAGE), "mode": "RGB"})
 
     def test_envelope_with_a_field_named_mode_keeps_its_masks(self):
@@ -130,40 +133,103 @@ class MaskBesideBytesTest(unittest.TestCase):
         text, encoded, image = sent(model(f=(b"abc", "dGVzdA==", IMAGE)))["f"]
         self.assertEqual((text, encoded.strip(), image), ("ABC", "dGVzdA==", SENT["json"]))
 
-    def test_iterator_fails_instead_of_losing_its_items(self):
-        model = model_of(tuple[Masked, Iterable[int], bytes])
-        self.assertRaises(ValueError, sent, model(f=("1234", [1, 2], IMAGE)))
+    def test_iterator_keeps_its_items_and_their_masks(self):
+        model = model_of(tuple[Masked, Iterable[model_of(Masked)], bytes])
+        got = sent(model(f=("1234", [{"f": "1"}, {"f": "2"}], IMAGE)))
+        self.assertEqual(got, {"f": ["****", [{"f": "****"}] * 2, SENT["json"]]})
+
+    def test_mask_of_a_helper_applies_beside_bytes_of_any_type(self):
+        def mask(info, text):
+            return "****" if info.mode == "json" else text
+
+        class Payment(BaseModel):
+            card: str
+            scan: Any
+
+            @model_serializer(mode="wrap")
+            def write(self, default, info):
+                fields = default(self)
+                return {"number": mask(info, fields.pop("card")), "rest": fields}
+
+        for codec in CODECS:
+            got = received(Payment(card="1234", scan=[IMAGE]), codec)
+            self.assertEqual(got, {"number": "****", "rest": {"scan": [SENT[codec]]}})
+
+    def test_serializer_sees_json_and_passes_on_the_value(self):
+        class Price(BaseModel, ser_json_bytes="base64"):
+            amount: Decimal
+            image: bytes
+
+            @model_serializer(mode="wrap")
+            def write(self, default):
+                fields = default(self)
+                return {"item": fields, "label": fields["amount"] + " " + fields["image"]}
+
+        text = _values.json_form(Price(amount="1.50", image=b"abc"), "")
+        self.assertEqual(text, '{"item":{"amount":1.50,"image":"YWJj"},"label":"1.50 YWJj"}')
+
+    def test_field_that_holds_another_class_keeps_its_mask(self):
+        with warnings.catch_warnings():
+            warnings.simplefilter("ignore")
+            value = model_of(list[str]).model_construct(f=[model_of(Masked)(f="1234")])
+            self.assertEqual(sent(value), {"f": [{"f": "****"}]})
 
 
 @needs_pydantic_2
 class OverriddenDumpTest(unittest.TestCase):
-    def receipt(self, name, change):
+    def receipt(self, change):
         def model_dump(self, **options):
             return change(BaseModel.model_dump(self, **options))
 
         card = model_of(Masked)
         members = {"__annotations__": {"card": card, "cents": int}, "model_dump": model_dump}
-        return type(name, (BaseModel,), members)(card=card(f="1234"), cents=5)
+        return type("Receipt", (BaseModel,), members)(card=card(f="1234"), cents=5)
 
-    def test_moved_field_gets_one_warning(self):
-        for name, change in (
-            ("Envelope", lambda fields: {"data": fields}),
-            ("Renamed", lambda fields: {"number": fields["card"]["f"]}),
-            ("Listed", lambda fields: list(fields.values())),
-        ):
-            receipt = self.receipt(name, change)
-            with self.assertLogs("mpreg") as logs:
-                self.assertEqual([sent(receipt), sent(receipt)], [receipt.model_dump()] * 2)
-            self.assertEqual([f"{name}.model_dump" in line and "1234" not in line for line in logs.output], [True])
-
-    def test_other_changes_get_none(self):
+    def test_method_gets_masked_fields(self):
         for change, want in (
+            (lambda fields: {"data": fields}, {"data": {"card": {"f": "****"}, "cents": 5}}),
+            (lambda fields: {"number": fields["card"]["f"]}, {"number": "****"}),
+            (lambda fields: list(fields.values()), [{"f": "****"}, 5]),
+            (lambda fields: "card " + fields["card"]["f"], "card ****"),
             (lambda fields: fields | {"tags": [1]}, {"card": {"f": "****"}, "cents": 5, "tags": [1]}),
             (lambda fields: {"data": fields["cents"]}, {"data": 5}),
             (lambda fields: {"data": fields | {"card": "hidden"}}, {"data": {"card": "hidden", "cents": 5}}),
         ):
-            with self.assertNoLogs("mpreg"):
-                self.assertEqual(sent(self.receipt("Harmless", change)), want)
+            self.assertEqual(sent(self.receipt(change)), want)
+
+    def test_options_and_types_are_kept(self):
+        class Change(BaseModel):
+            card: Masked = ""
+            image: bytes = b""
+            day: datetime.date | None = None
+            name: str = ""
+
+            def model_dump(self, **options):
+                fields = super().model_dump(**options | {"exclude_unset": True})
+                return fields | {"year": fields["day"].year}  # which fails for the text of the JSON mode
+
+        for codec in CODECS:
+            got = received(Change(card="1234", image=IMAGE, day="2020-02-24"), codec)
+            self.assertEqual(got | {"day": None}, {"card": "****", "image": SENT[codec], "day": None, "year": 2020})
+
+    def test_method_that_dumps_other_models(self):
+        class Wallet(BaseModel):
+            cards: list[model_of(Masked)]
+
+            def model_dump(self, **options):
+                return [card.model_dump(**options) for card in self.cards]
+
+        self.assertEqual(sent(Wallet(cards=[{"f": "1234"}])), [{"f": "****"}])
+
+    def test_method_that_sets_the_mode(self):
+        class Price(BaseModel):
+            card: Masked
+            amount: Decimal
+
+            def model_dump(self, **options):
+                return super().model_dump(mode="json", **options)
+
+        self.assertEqual(sent(Price(card="1234", amount="1.50")), {"card": "****", "amount": "1.50"})
 
     def test_envelope_of_a_serializer_keeps_the_mask(self):
         class Receipt(BaseModel):

@@ -84,7 +84,7 @@ class ResultSchemaTest(unittest.TestCase):
         class Hexadecimal(BaseModel, ser_json_bytes="hex", val_json_bytes="hex"):
             f: bytes
 
-        self.assertEqual(self.schema(Hexadecimal)["properties"], {"f": {"type": "string"}})
+        self.assertEqual(self.schema(Hexadecimal)["properties"], {"f": {"type": "string", "contentEncoding": "base64"}})
 
     def test_function_that_validates_itself(self):
         function = pydantic.validate_call(returning(Annotated[Decimal, in_json(lambda d: f"{d}", return_type=str)]))

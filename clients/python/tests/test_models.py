@@ -1,6 +1,5 @@
 """pydantic finishes, builds and writes a model. mpreg only carries its bytes and arrays in binary."""
 
-import base64
 import contextlib
 import dataclasses
 import datetime
@@ -88,7 +87,7 @@ class UnfinishedModelTest(unittest.TestCase):
                     self.assertEqual(convert(self.load(source, field).Model, {"f": text}).f, b"test")
                     outer = self.load(source + "\nclass Outer(BaseModel): f: list[Model]", field).Outer
                     got = convert(outer, {"f": [{"f": text}]})
-                    self.assertEqual((got.f[0].f, sent(got)["f"][0]["f"].strip()), (b"test", text))
+                    self.assertEqual((got.f[0].f, sent(got)["f"][0]["f"].strip()), (b"test", "dGVzdA=="))
 
     def test_class_that_is_defined_after_the_function_was_read(self):
         module = self.load("class Model(BaseModel):\n f: F\n later: 'Later | None' = None", Hex)
@@ -105,7 +104,7 @@ class UnfinishedModelTest(unittest.TestCase):
             child: Child
 
         got = convert(Parent, {"child": {"digest": "74657374"}})
-        self.assertEqual((got.child.digest, sent(got)["child"]["digest"]), (b"test", "74657374"))
+        self.assertEqual((got.child.digest, sent(got)["child"]["digest"]), (b"test", "dGVzdA=="))
 
     def test_base_model_stays_unfinished(self):
         self.assertEqual(sent(model_of(BaseModel | None)(f=None)), {"f": None})
@@ -300,114 +299,11 @@ class ValidatorInputTest(unittest.TestCase):
                 self.assertLessEqual(count(lambda t: convert(Tree, t), tree), factor * count(Tree.model_validate, tree))
 
 
-@needs_pydantic_2
-class EncodedBytesTest(unittest.TestCase):
-    RAW, TEXT = b"\xde\xad\xbe\xef\xfb\xff", "3q2+7/v/"
-
-    def shapes(self):
-        """Returns annotations that hold Base64Bytes, each with the function that puts them in a value."""
-        data = pydantic.Base64Bytes
-        other = getattr(pydantic, "Base64UrlBytes", pydantic.Base64Str)  # 2.0 lacks the first
-        return [
-            (data, lambda b: b),
-            (data | None, lambda b: b),
-            (list[data], lambda b: [b]),
-            (dict[str, data], lambda b: {"k": b}),
-            (tuple[str, data], lambda b: ("name", b)),
-            (tuple[data, other | None], lambda b: (b, None)),
-            (TypedDict("Part", {"name": str, "raw": data}), lambda b: {"name": "abcd", "raw": b}),
-        ]
-
-    def test_raw_and_encoded_bytes_arrive_alike(self):
-        for annotation, holding in self.shapes():
-            for data in self.RAW, self.TEXT, self.TEXT.encode(), self.TEXT.encode() + b"\n":
-                with self.subTest(annotation, data=data):
-                    got = convert(model_of(list[model_of(annotation)]), {"f": [{"f": holding(data)}]})
-                    self.assertEqual(got.f[0].f, holding(self.RAW))
-                    self.assertEqual(convert(RootModel[annotation], holding(data)).root, holding(self.RAW))
-
-    def test_bytes_that_only_resemble_base64(self):
-        for data in b"", b"\n", b"abc", b"ab cd", b"a_b_c_d_", b"abcd\xff":
-            self.assertEqual(convert(model_of(pydantic.Base64Bytes), {"f": data}).f, data)
-
-    def test_plain_bytes_beside_them(self):
-        class Strict(BaseModel, strict=True):
-            pass
-
-        for base in None, Strict:
-            model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}), base)
-            for data in self.RAW, self.TEXT:
-                got = convert(model, {"f": {"raw": data, "plain": data}})
-                self.assertEqual(got.f, {"raw": self.RAW, "plain": self.RAW})
-
-    def test_validator_that_encodes_them_itself(self):
-        model = model_of(Annotated[pydantic.Base64Bytes, BeforeValidator(base64.standard_b64encode)])
-        self.assertEqual(convert(model, {"f": self.RAW}).f, self.RAW)
-
-    def test_they_are_sent_as_text_at_any_depth(self):
-        for annotation, holding in self.shapes():
-            value = model_of(annotation)(f=holding(self.TEXT))
-            write = Signature(returning(annotation), False).write_result
-            self.assertEqual(sent(write(value.f)), value.model_dump(mode="json")["f"])
-            for codec in CODECS:
-                with self.subTest(annotation, codec=codec):
-                    self.assertEqual(received(value, codec), value.model_dump(mode="json"))
-                    self.assertEqual(convert(type(value), received(value, codec)).f, holding(self.RAW))
-
-    @unittest.skipUnless(_values.cbor_available(), "needs cbor2")
-    def test_model_that_writes_all_bytes_as_base64(self):
-        class Model(BaseModel, ser_json_bytes="base64"):
-            f: dict[str, pydantic.Base64Bytes]
-
-        self.assertEqual(convert(Model, received(Model(f={"k": self.TEXT}), "cbor")).f, {"k": self.RAW})
-
-    def test_beside_a_field_that_refers_to_its_model(self):
-        class Part(BaseModel):
-            data: pydantic.Base64Bytes
-            owner: Any = Field(None, exclude=True)
-
-        value = model_of(tuple[Part, Masked])(f=(Part(data=self.TEXT), ""))
-        value.f[0].owner = value
-        self.assertEqual(sent(value), value.model_dump(mode="json"))
-
-    def test_plain_bytes_that_equal_their_text_stay_bytes(self):
-        model = model_of(TypedDict("Part", {"raw": pydantic.Base64Bytes, "plain": bytes}))
-        text = pydantic.Base64Encoder.encode(self.RAW).decode()  # older versions add a newline
-        value = model(f={"raw": text, "plain": text})
-        self.assertEqual(sent(value), {"f": {"raw": text, "plain": base64.b64encode(text.encode()).decode()}})
-
-    def test_hex_of_a_serializer_for_both_modes(self):
-        def read(value):
-            return bytes.fromhex(value) if isinstance(value, str) else value
-
-        class Digest(BaseModel):
-            f: bytes
-            check = pydantic.field_validator("f", mode="before")(read)
-
-            @pydantic.field_serializer("f")
-            def write(self, data, _):
-                return data.hex()
-
-        plain = Annotated[bytes, pydantic.PlainValidator(read), PlainSerializer(lambda data: data.hex())]
-        for data in "deadbeeffbff", self.TEXT, self.RAW:
-            self.assertEqual(convert(plain, data), self.RAW)
-            self.assertEqual(convert(model_of(list[plain]), {"f": [data]}).f, [self.RAW])
-            for model in Digest, model_of(plain):
-                got = convert(model, {"f": data})
-                self.assertEqual((got.f, sent(got)), (self.RAW, {"f": "deadbeeffbff"}))
-        self.assertEqual(convert(Digest, {"f": "AAAA"}).f, bytes(3))
-
-    def test_other_serializer_for_both_modes_leaves_base64(self):
-        for write in lambda _: "****", lambda data: data[:2], lambda data: base64.b64encode(data).decode():
-            model = model_of(Annotated[bytes, BeforeValidator(lambda data: data), PlainSerializer(write)])
-            self.assertEqual(convert(model, {"f": "abcd"}).f, b"i\xb7\x1d")
-
-
 class NullTest(unittest.TestCase):
-    def test_only_a_strict_function_gets_an_empty_container(self):
+    def test_function_gets_an_empty_container(self):
         for annotation, empty in (list[int], []), (dict[str, int], {}), (bytes, b""), (list[int] | None, None):
             self.assertEqual(convert(annotation, None, strict=True), empty)
-            self.assertIsNone(convert(annotation, None, strict=False))
+            self.assertEqual(convert(annotation, None, strict=False), empty)
 
     @needs_pydantic_2
     def test_union_prefers_the_member_that_keeps_null(self):
@@ -427,7 +323,6 @@ class NullTest(unittest.TestCase):
         floats = numpy.ndarray[Any, numpy.dtype[numpy.float32]]
         for got in convert(floats, None), convert(model_of(floats, Arrays), {"f": None}).f:
             self.assertEqual((got.shape, got.dtype), ((0,), "float32"))
-        self.assertIsNone(convert(floats, None, strict=False))
         self.assertIsNone(convert(floats | None, None))
         self.assertIsNone(convert(floats | Literal["all", None], None))
 

@@ -86,12 +86,10 @@ class ConstraintTest(unittest.TestCase):
         self.assertEqual(Signature(delete, True).bind([], {}), ([], {"force": False}))
         self.assertEqual(Signature(delete, True).bind([True], {}), ([True], {}))
 
-    def test_only_strict_converts_to_the_classes_of_pydantic(self):
+    def test_converts_to_the_classes_of_pydantic(self):
         if PYDANTIC != (2, 0):  # whose SecretStr has no schema of its own
-            self.assertEqual(convert(pydantic.SecretStr, "pw", strict=True), pydantic.SecretStr("pw"))
-        with self.assertNoLogs("mpreg"):
-            self.assertEqual(convert(pydantic.SecretStr, "pw"), "pw")
-            self.assertEqual(convert(list[pydantic.HttpUrl | None], ["http://a.example"]), ["http://a.example"])
+            for strict in False, True:
+                self.assertEqual(convert(pydantic.SecretStr, "pw", strict), pydantic.SecretStr("pw"))
         with self.assertLogs("mpreg"):
             self.assertEqual(convert(pydantic.HttpUrl, "nonsense"), "nonsense")
 

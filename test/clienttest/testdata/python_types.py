@@ -124,9 +124,8 @@ class Case:
 
         self.take, self.give, self.items = take, give, items
         self.functions = take, upload, give, items
-        has_url = b"http://" in text  # outside a model, only a strict function gets an object for it
         for function in self.functions:
-            mpreg.function(name=f"{function.__name__}{seed}", strict=has_url or r.random() < 0.5)(function)
+            mpreg.function(name=f"{function.__name__}{seed}", strict=r.random() < 0.5)(function)
 
     def routes(self, cluster, binary):
         take, give = f"take{self.seed}", f"give{self.seed}"

@@ -41,7 +41,7 @@ with contextlib.suppress(ModuleNotFoundError):  # the other functions are tested
         return {"data": b"\x00\xff", "matrix": numpy.eye(2, dtype=">f4").T}
 
 
-@mpreg.function(strict=True)
+@mpreg.function
 def square(n: int) -> int:
     return n * n
 

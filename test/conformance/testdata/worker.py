@@ -88,7 +88,7 @@ def pure_functions():
         return await mpreg.cluster().call(fun, key)
 
     yield from map(mpreg.function, [add, identity, reverse, halve, numbers, repeat, join, greet, count, nested])
-    yield mpreg.function(strict=True)(size)
+    yield mpreg.function(size)
     yield mpreg.function(*SHARDS, name="shard")(lambda: mpreg.shard() or "")
     yield mpreg.function(*SHARDS, name="last-loc")(lambda: mpreg.shard() or mpreg.locs()[-1])
 
@@ -107,7 +107,7 @@ def failing_functions(worker):
         yield "first"
         await fail_with(name)
 
-    yield mpreg.function(strict=True)(fail)
+    yield mpreg.function(fail)
     yield mpreg.function(*SHARDS, name="fail-with")(fail_with)
     yield mpreg.function(name="fail-after-item")(fail_after_item)
 
@@ -217,7 +217,7 @@ def input_functions(worker):
         async for part in parts:
             yield part.n
 
-    yield mpreg.function(idempotent=True, strict=True)(consume)
+    yield mpreg.function(idempotent=True)(consume)
     yield mpreg.function(name="consume-one", idempotent=True)(consume_one)
     yield mpreg.function(mirror)
 
