@@ -251,7 +251,7 @@ def _mapping(keys: _Form, values: _Form) -> _Form:
 def _as_dict(value: Any) -> Any:
     """Returns the fields of a record as its own class would send them, and any other value unchanged."""
     if _models.is_written_by_pydantic(type(value)):
-        return _models.dump(value, type(value))
+        return _models.fields_of(value)
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     return value

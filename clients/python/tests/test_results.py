@@ -150,6 +150,17 @@ class MaskTest(unittest.TestCase):
         plain, masked = (pydantic.create_model("Card", number=(field, "1234")) for field in (str, Masked))
         self.assertEqual(result(plain, masked()), {"number": "****"})
 
+    def test_other_model_keeps_its_bytes(self):
+        class Stored(pydantic.BaseModel):
+            data: bytes = b"abcd"
+
+            @pydantic.model_serializer(mode="wrap")
+            def write(self, default):
+                return default(self)
+
+        for cls in pydantic.create_model("File", data=(bytes, ...)), dataclasses.make_dataclass("File", ["data"]):
+            self.assertEqual(result(cls, Stored()), {"data": "YWJjZA=="})
+
     def test_subclass_with_its_own_mask_fails(self):
         card = pydantic.create_model("Card", number=(str, "1234"))
         for field in (Masked, "1234"), (str, pydantic.Field("1234", exclude=True)):
