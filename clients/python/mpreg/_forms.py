@@ -89,13 +89,33 @@ def _finished_forms(cls: Any) -> Forms:
 
 @functools.lru_cache(maxsize=4096)
 def hidden_by_subclass(subclass: Any, base: Any) -> str | None:
-    """Names a part of base for which subclass has another serializer or exclusion, which that of base would skip."""
-    if getattr(subclass, "model_dump", None) is not getattr(base, "model_dump", None):
-        return "the whole"
+    """Names a field of base for which subclass has a serializer or exclusion that base lacks. "" is the whole."""
+    dump = getattr(subclass, "model_dump", None)
+    if dump is not getattr(base, "model_dump", None) and not _is_of_a_library(dump):
+        return ""
     _finish(subclass)
     _finish(base)
     own, declared = (SchemaReader(cls.__pydantic_core_schema__).hiding() for cls in (subclass, base))
     return next((name for name in declared if not own.get(name, set()) <= declared[name]), None)
+
+
+def _is_of_a_library(dump: Any) -> bool:
+    return dump is None or dump.__module__ in ("pydantic.main", "sqlmodel.main")
+
+
+@functools.lru_cache(maxsize=4096)
+def hides(cls: Any, names: frozenset[str] | None = None) -> bool:
+    """Reports whether a class has a serializer or an exclusion for itself, or for the named fields, or else for any."""
+    _finish(cls)
+    found = SchemaReader(cls.__pydantic_core_schema__).hiding()
+    return any(rules for name, rules in found.items() if not name or names is None or name in names)
+
+
+@functools.lru_cache(maxsize=4096)
+def may_hold(cls: Any, other: Any) -> bool:
+    """Reports whether an instance of other can be part of one of cls as it is."""
+    found = list(SchemaReader(cls.__pydantic_core_schema__).nodes(cls.__pydantic_core_schema__, deep=True))
+    return any(node["type"] == "any" or (_is_class(node) and issubclass(other, node["cls"])) for node in found)
 
 
 def nodes(root: Any) -> Iterator[Any]:
@@ -145,7 +165,7 @@ class SchemaReader:
         )
 
     def hiding(self) -> dict[str, set[Any]]:
-        """Returns the serializers and exclusions of the root's class as a whole, and of each field."""
+        """Returns the serializers and exclusions of each field of the root's class, and under "" of the whole."""
 
         def found(parts: Iterable[Node]) -> set[Any]:
             rules = set()
@@ -156,8 +176,8 @@ class SchemaReader:
             return rules
 
         outer, schema, _ = self._layers()
-        fields = {f"the field {name!r}": found(self.nodes(f, deep=True)) for name, f in _fields(schema).items()}
-        return fields | {"the whole": found([*outer, *([schema] if fields else self.nodes(schema, deep=True))])}
+        fields = {name: found(self.nodes(f, deep=True)) for name, f in _fields(schema).items()}
+        return fields | {"": found([*outer, *([schema] if fields else self.nodes(schema, deep=True))])}
 
     def _finish_classes(self, fields: Node) -> None:
         """Finishes the classes that name an enclosing one, which their own module may lack."""

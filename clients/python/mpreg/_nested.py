@@ -47,7 +47,12 @@ class Unsendable:
         self.reason = reason
 
 
-def leaves(value: Any) -> Iterator[Any]:
+def is_model(value: Any) -> bool:
+    """Reports whether a value is a model or a dataclass of pydantic 2."""
+    return hasattr(type(value), "__pydantic_core_schema__")
+
+
+def leaves(value: Any, with_models: bool = False) -> Iterator[Any]:
     """Yields the values and keys at any depth that hold no others, such as bytes and arrays. It omits SCALARS."""
     pending = [value]
     seen: dict[int, Any] = {}  # a field that is not sent may refer to an enclosing model
@@ -56,13 +61,15 @@ def leaves(value: Any) -> Iterator[Any]:
         if type(part) in SCALARS or id(part) in seen:
             continue
         seen[id(part)] = part
+        if with_models and is_model(part):
+            yield part
         if isinstance(part, Mapping):
             pending += [*part, *part.values()]
         elif isinstance(part, (*SEQUENCES, set, frozenset)):
             pending += () if SCALARS.issuperset(map(type, part)) else part
         elif dataclasses.is_dataclass(part):
             pending += (getattr(part, field.name, None) for field in dataclasses.fields(part))
-        elif hasattr(type(part), "__pydantic_validator__"):
+        elif is_model(part):
             pending += vars(part), getattr(part, "__pydantic_extra__", None)
         else:
             yield part

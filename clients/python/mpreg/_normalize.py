@@ -88,8 +88,11 @@ class Normalizer:
         return data
 
     def _models(self, value: Any, cls: type) -> Any:
+        if self._model is not None and _models.is_version_2(cls) and _models.is_version_2(self._model):
+            return self._dumped(_models.dump_nested(value), cls)
         dumped = _models.dump_all(value, cls) if type(value) is list else _models.dump(value, cls)
-        if _models.dumps_copy(cls) and (size := _size_if_normal(dumped)):
+        is_small = type(dumped) is dict and {dict, list}.isdisjoint(map(type, dumped.values()))
+        if not is_small and _models.dumps_copy(cls) and (size := _size_if_normal(dumped)):
             self.size += size
             return dumped
         return self._dumped(dumped, cls)

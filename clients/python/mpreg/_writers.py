@@ -13,8 +13,10 @@ from typing import Any
 from . import _models, _validators
 from ._annotations import QUALIFIERS, Translator, declared_fields, required_keys
 from ._nested import SCALARS, Declared, Members
+from ._types import Type
 
 _LISTS = (list, tuple, deque, set, frozenset)
+_ABSENT = object()
 _AS_DICT = 1000  # the cost of converting a value to a class, which exceeds that of any base class
 
 Write = abc.Callable[[Any], Any]
@@ -41,6 +43,7 @@ class _Form:
     # How far a value is from the annotation, which tells a union which member it belongs to. It is infinite for none.
     cost: abc.Callable[[Any], float] = lambda value: math.inf if _has_parts(value) else 0
     write_all: abc.Callable[[Any], Any] | None = None  # writes a list at once; returns None if it cannot
+    cls: type | None = None  # the class of a record
 
 
 _LEAF = _Form()
@@ -92,8 +95,12 @@ class _Builder:
             return variables.get(annotation, _ANYTHING)
         if annotation is Any or annotation is object:
             return _ANYTHING
+        if origin is typing.Literal:
+            choices = [getattr(choice, "value", choice) for choice in arguments]
+            return _Form(cost=lambda v: 0 if not _has_parts(v) and getattr(v, "value", v) in choices else math.inf)
         if origin is typing.Annotated:
-            return self._annotated(translator, arguments[0], _validators.rules(arguments[1:]), inner(arguments[0]))
+            rules, plain = _validators.rules(arguments[1:]), inner(arguments[0])
+            return self._annotated(translator, arguments[0], rules, plain) if rules else plain
         if arguments and getattr(origin, "_name", "") in QUALIFIERS:
             return inner(arguments[0])
         if isinstance(annotation, typing.NewType):
@@ -112,7 +119,7 @@ class _Builder:
             return _fixed(parts)
         return self._class(translator, origin, parts, bound)
 
-    def _later(self, key: Any, build: abc.Callable[[], _Form]) -> _Form:
+    def _later(self, key: Any, build: abc.Callable[[], _Form], cls: type | None = None) -> _Form:
         """Returns the form of a class or alias that may refer to itself."""
         if key not in self._defined:
             built: list[_Form] = []
@@ -123,7 +130,7 @@ class _Builder:
             def cost(value: Any) -> float:
                 return built[0].cost(value)
 
-            self._defined[key] = _Form(write, cost)
+            self._defined[key] = _Form(write, cost, cls=cls)
             self._unfinished.append(lambda: built.append(build()))
         return self._defined[key]
 
@@ -134,26 +141,30 @@ class _Builder:
             return _ANYTHING
 
     def _class(self, translator: Translator, cls: Any, parts: list[_Form], variables: _Variables) -> _Form:
-        if _models.is_written_by_pydantic(cls):
+        if _models.is_model(cls) or (_models.is_written_by_pydantic(cls) and not parts):
             self._has_record = True
-            return _model(cls, translator) if _models.has_declared_fields(cls) else _ANYTHING
+            if not _models.has_declared_fields(cls):
+                return _ANYTHING
+            model = _Model(cls, translator)
+            return _Form(model.write, model.cost, model.write_all, cls)
         if dataclasses.is_dataclass(cls) or hasattr(cls, "__required_keys__") or hasattr(cls, "_fields"):
             self._has_record = True
-            return self._later((cls, *parts), lambda: self._record(translator, cls, variables))
+            return self._later((cls, *parts), lambda: self._record(translator, cls, variables), cls)
+        if cls.__module__ not in ("builtins", "collections", "collections.abc"):  # its arguments may mean anything
+            parts = []
         if issubclass(cls, abc.Mapping):
             return _mapping(*parts) if len(parts) == 2 else _mapping(_ANYTHING, _ANYTHING)
         if issubclass(cls, _LISTS) or (cls.__module__ == "collections.abc" and issubclass(cls, abc.Iterable)):
             return _collection(parts[0] if parts else _ANYTHING)
         if cls in (abc.Awaitable, abc.Coroutine) and parts:
             return parts[-1]
-        return self._annotated(translator, cls, [], _LEAF) if _validators.has_rules(cls) else _LEAF
+        plain = _Form(cost=lambda value: 0 if cls in type(value).__mro__ else _LEAF.cost(value))
+        return self._annotated(translator, cls, [], plain) if _validators.has_rules(cls) else plain
 
     def _annotated(self, translator: Translator, annotation: Any, rules: list[Any], plain: _Form) -> _Form:
         if any(type(rule).__name__ == "SerializeAsAny" for rule in rules):
             return _ANYTHING
-        compiled = _validators.compile_annotation(translator.resolve_all(annotation), rules) if rules else None
-        if not rules and plain is _LEAF:
-            compiled = _validators.compile_annotation(annotation, [])
+        compiled = _validators.compile_annotation(translator.resolve_all(annotation), rules)
         if compiled is None and any(type(rule).__name__.endswith("Serializer") for rule in rules):
             raise TypeError(f"pydantic cannot apply the serializer of {annotation}; use a model instead")
         if compiled is None or compiled.write is None:
@@ -194,6 +205,11 @@ class _Builder:
 
 
 def _nearest(members: list[_Form], value: Any) -> _Form:
+    bases = type(value).__mro__
+    if not isinstance(value, dict) and (owners := [member for member in members if member.cls in bases]):
+        members = owners + [member for member in members if member is _ANYTHING]
+    if len(members) == 1:
+        return members[0]
     costs = [member.cost(value) for member in members]
     if min(costs) == math.inf:
         return _Form(functools.partial(_unfit, "any member of the union"))
@@ -212,7 +228,7 @@ def _collection(element: _Form) -> _Form:
         return sum(map(element.cost, value)) if isinstance(value, _LISTS) else math.inf
 
     def write(value: Any) -> Any:
-        if not isinstance(value, _LISTS):
+        if not isinstance(value := _unwrapped(value), _LISTS):
             return _unfit("the list", value)
         if isinstance(value, set | frozenset):
             return Members(map(element.write, value))
@@ -241,50 +257,67 @@ def _mapping(keys: _Form, values: _Form) -> _Form:
         return sum(map(values.cost, value.values())) if isinstance(value, abc.Mapping) else math.inf
 
     def write(value: Any) -> Any:
-        if not isinstance(value, abc.Mapping):
+        if not isinstance(value := _unwrapped(value), abc.Mapping):
             return _unfit("the dict", value)
         return {keys.write(key): values.write(part) for key, part in value.items()}
 
     return _Form(_same if keys.write is values.write is _same else write, cost)
 
 
-def _as_dict(value: Any) -> Any:
-    """Returns the fields of a record as its own class would send them, and any other value unchanged."""
-    if _models.is_written_by_pydantic(type(value)):
-        return _models.fields_of(value)
+def _unwrapped(value: Any) -> Any:
+    """Returns the content of a root model that has no serializer of its own, and any other value unchanged."""
+    is_root = getattr(type(value), "__pydantic_root_model__", False) and not _models.forms(type(value)).has_serializer
+    return value.root if is_root else value
+
+
+def _as_dict(value: Any, names: abc.Iterable[str]) -> Any:
+    """Returns the named attributes of a record, which may be properties, and any other value unchanged."""
+    if isinstance(value, dict) or not _is_record(value):
+        return value
+    return {name: part for name in names if (part := getattr(value, name, _ABSENT)) is not _ABSENT}
+
+
+def _keys(value: Any) -> abc.Set[str]:
+    if isinstance(value, abc.Mapping):
+        return value.keys()
     if dataclasses.is_dataclass(value):
-        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
-    return value
-
-
-def _record_cost(cls: type, known: abc.Set[str], required: abc.Set[str], value: Any) -> float:
-    if cls in type(value).__mro__:
-        return type(value).__mro__.index(cls)
-    fields = _as_dict(value)
-    if not isinstance(fields, abc.Mapping) or not required <= fields.keys():
-        return math.inf
-    return (0 if issubclass(cls, dict) else _AS_DICT) + len(fields.keys() - known)
+        return {field.name for field in dataclasses.fields(value)}
+    return vars(value).keys()
 
 
 def _fields(cls: type, fields: dict[str, _Form], required: list[str], is_whole: bool) -> _Form:
     """Returns the form of a dataclass or TypedDict. is_whole says that an instance has no field to omit."""
     is_flat = all(form.write is _same for form in fields.values())
-    keeps_others = getattr(cls, "__pydantic_config__", {}).get("extra") == "allow"
+    has_extra_items = isinstance(getattr(cls, "__extra_items__", None), type | types.GenericAlias | types.UnionType)
+    keeps_others = has_extra_items or getattr(cls, "__pydantic_config__", {}).get("extra") == "allow"
+    cheapest_first = sorted(fields, key=lambda name: fields[name].write is not _same)
+
+    def cost(value: Any) -> float:
+        given = _as_dict(value, fields)
+        if not isinstance(given, abc.Mapping) or any(key not in given for key in required):
+            return math.inf
+        is_own = isinstance(value, dict if issubclass(cls, dict) else cls)
+        total: float = len(_keys(value) - fields.keys()) + (0 if is_own else _AS_DICT)
+        for name in cheapest_first:  # a tag that names another class ends it
+            total += fields[name].cost(given[name]) if total < math.inf and given.get(name) is not None else 0
+        return total
 
     def write(value: Any) -> Any:
         if is_flat and (type(value) is cls if is_whole else type(value) is dict and value.keys() <= fields.keys()):
             return value
-        given = _as_dict(value)
+        if _models.is_written_by_pydantic(type(value)) and type(value) is not cls:
+            _models.check_unmasked(type(value), cls, fields)
+        given = _as_dict(value, fields)
         if not isinstance(given, abc.Mapping):
             return _unfit(f"the class {cls.__name__}", value)
         if not isinstance(value, dict if issubclass(cls, dict) else cls) or fields.keys().isdisjoint(given):
-            _check_fields(cls, fields.keys(), required, given)
+            _check_fields(cls, fields.keys(), required, given.keys() or _keys(value))
         return {key: fields.get(key, _LEAF).write(part) for key, part in given.items() if key in fields or keeps_others}
 
-    return _Form(write, functools.partial(_record_cost, cls, fields.keys(), set(required)))
+    return _Form(write, cost)
 
 
-def _check_fields(cls: type, known: abc.Set[str], required: list[str], given: abc.Mapping[str, Any]) -> None:
+def _check_fields(cls: type, known: abc.Set[str], required: list[str], given: abc.Set[str]) -> None:
     """Keeps a value of another kind, such as the description of an error, from arriving as an empty record."""
     if missing := [key for key in required if key not in given]:
         raise TypeError(f"the value lacks the field {missing[0]!r} of the class {cls.__name__} that is declared for it")
@@ -292,38 +325,66 @@ def _check_fields(cls: type, known: abc.Set[str], required: list[str], given: ab
         raise TypeError(f"the value has no field of the class {cls.__name__} that is declared for it")
 
 
-def _model(cls: Any, translator: Translator) -> _Form:
-    """Returns the form of a class that pydantic writes. It may not be finished yet, so nothing is read in advance."""
-    kind = functools.cache(lambda: translator.translate(cls))
+class _Model:
+    """Writes a class of pydantic's. It may not be finished yet, so nothing is read in advance."""
 
-    def cost(value: Any) -> float:
-        if _models.is_root_model(cls) and not isinstance(value, cls):
-            return _AS_DICT
-        fields = _models.fields(cls)
-        return _record_cost(cls, fields.keys(), {key for key, (_, required) in fields.items() if required}, value)
+    def __init__(self, cls: Any, translator: Translator) -> None:
+        self._cls, self._translator = cls, translator
 
-    def write(value: Any) -> Any:
-        if not isinstance(value, cls):
-            if not _has_parts(value) and (value is None or not _models.is_root_model(cls)):
-                return value
-            value = kind().build(_by_sent_keys(cls, _as_dict(value)))
-        return Declared(value, cls)
+    @functools.cached_property
+    def _kind(self) -> Type:
+        return self._translator.returned(self._cls)
 
-    def write_all(values: Any) -> Any:
-        return Declared(list(values), cls) if {cls} == set(map(type, values)) else None
+    @functools.cached_property
+    def _sent_keys(self) -> dict[str, str]:
+        _models.forms(self._cls)
+        return _models.sent_keys(self._cls)
 
-    return _Form(write, cost, write_all)
+    @functools.cached_property
+    def _known(self) -> set[str]:
+        return {*self._sent_keys, *self._sent_keys.values()}.union(*_models.aliases(self._cls).values())
 
+    @functools.cached_property
+    def _takes_any_key(self) -> bool:
+        return _models.forms(self._cls).has_input_validator or _models.keeps_undeclared(self._cls)
 
-def _by_sent_keys(cls: Any, fields: Any) -> Any:
-    """Renames the fields that are given by their Python names, which pydantic would ignore if they have aliases."""
-    if not isinstance(fields, abc.Mapping) or _models.is_root_model(cls):
-        return fields
-    keys = _models.sent_keys(cls)
-    renamed: Any = {key if key in keys.values() else keys.get(key, key): part for key, part in fields.items()}
-    if not _models.forms(cls).has_input_validator and not _models.keeps_undeclared(cls):
-        _check_fields(cls, set(keys.values()).union(*_models.aliases(cls).values()), [], renamed)
-    return renamed
+    def _built(self, value: Any) -> Any:
+        """Validates a value of another class, as FastAPI does."""
+        if _models.is_root_model(self._cls):
+            return self._kind.build(_unwrapped(value))
+        if not isinstance(value, dict):
+            _models.check_hiding(type(value), self._cls)
+        given = _as_dict(value, self._sent_keys)
+        if isinstance(given, abc.Mapping):
+            if not self._takes_any_key:
+                _check_fields(self._cls, self._known, [], given.keys() or _keys(value))
+            if not SCALARS.issuperset(map(type, given.values())):
+                _models.check_nested_hiding(given, self._cls)
+            keys = self._sent_keys  # older versions of pydantic would ignore the Python name of a field with an alias
+            given = {key if key in keys.values() else keys.get(key, key): part for key, part in given.items()}
+        return self._kind.build(given)
+
+    def cost(self, value: Any) -> float:
+        if self._cls in type(value).__mro__:
+            return type(value).__mro__.index(self._cls)
+        try:
+            self._built(value)
+        except TypeError:
+            return math.inf
+        return _AS_DICT + (0 if _models.is_root_model(self._cls) else len(_keys(value) - self._known))
+
+    def write(self, value: Any) -> Any:
+        if isinstance(value, self._cls):
+            return Declared(value, self._cls)
+        if not _has_parts(value) and (value is None or not _models.is_root_model(self._cls)):
+            return value
+        return Declared(self._built(value), self._cls)
+
+    def write_all(self, values: Any) -> Any:
+        if (classes := set(map(type, values))) == {dict}:
+            values = list(map(self._built, values))
+            classes = set(map(type, values))
+        return Declared(list(values), self._cls) if classes == {self._cls} else None
 
 
 def _write_items(write: Write, items: Any) -> Any:

@@ -168,6 +168,26 @@ class MaskBesideBytesTest(unittest.TestCase):
         text = _values.json_form(Price(amount="1.50", image=b"abc"), "")
         self.assertEqual(text, '{"item":{"amount":1.50,"image":"YWJj"},"label":"1.50 YWJj"}')
 
+    def test_serializer_that_reveals_a_secret(self):
+        class Login(BaseModel):
+            token: pydantic.SecretStr
+
+            @model_serializer(mode="wrap")
+            def write(self, default):
+                return default(self) | {"token": self.token.get_secret_value()}
+
+        self.assertEqual(sent(Login(token="t")), {"token": "t"})
+
+    def test_number_of_another_class_stays_a_number(self):
+        class Cart(BaseModel):
+            card: Masked = "1234"
+
+            @pydantic.computed_field
+            def total(self) -> float:
+                return Decimal("1.5")
+
+        self.assertEqual(sent(Cart()), {"card": "****", "total": 1.5})
+
     def test_field_that_holds_another_class_keeps_its_mask(self):
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")
@@ -211,6 +231,31 @@ class OverriddenDumpTest(unittest.TestCase):
         for codec in CODECS:
             got = received(Change(card="1234", image=IMAGE, day="2020-02-24"), codec)
             self.assertEqual(got | {"day": None}, {"card": "****", "image": SENT[codec], "day": None, "year": 2020})
+
+    def test_method_gets_python_types(self):
+        for other in str, Masked, dict:
+
+            class Line(BaseModel):
+                price: Decimal
+                note: other | None = None
+
+                def model_dump(self, **options):
+                    return {"total": 2 * super().model_dump(**options)["price"]}
+
+            self.assertEqual(sent(Line(price="1.5")), {"total": 3})
+
+    def test_options_reach_into_a_field_of_any_type(self):
+        user = pydantic.create_model("User", name=(str, "unset"), pin=(str, ...), card=(Masked, ...))
+
+        class Settings(BaseModel):
+            f: Any
+
+            def model_dump(self, **options):
+                hidden = {"f": {"db": {"password"}, "users": {"__all__": {"pin"}}}}
+                return super().model_dump(exclude=hidden, exclude_unset=True, **options)
+
+        value = Settings(f={"db": {"password": "secret", "key": IMAGE}, "users": [user(pin="1", card="1234")]})
+        self.assertEqual(sent(value), {"f": {"db": {"key": SENT["json"]}, "users": [{"card": "****"}]}})
 
     def test_method_that_dumps_other_models(self):
         class Wallet(BaseModel):

@@ -8,7 +8,7 @@ import math
 import unittest
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
-from typing import Annotated, Any, Generic, NamedTuple, TypedDict, TypeVar
+from typing import Annotated, Any, Generic, Literal, NamedTuple, TypedDict, TypeVar
 
 from mpreg import _values
 from mpreg._signature import Signature
@@ -112,6 +112,19 @@ class DeclaredFieldsTest(unittest.TestCase):
             self.assertEqual(result(list[user] | list[stored], [stored(**STORED)]), [STORED])
             self.assertEqual(result(user | dict[str, str], STORED), STORED)
 
+    def test_union_looks_inside_a_record(self):
+        class Short(TypedDict):
+            kind: Literal["short"]
+            user: UserKeys
+
+        class Long(TypedDict):
+            kind: Literal["long"]
+            user: StoredUser
+
+        self.assertEqual(result(Short | Long, {"kind": "long", "user": STORED}), {"kind": "long", "user": STORED})
+        self.assertEqual(result(Long | Short, {"kind": "short", "user": STORED}), {"kind": "short", "user": ANN})
+        self.assertEqual(result(Page[User] | Page[list[User]], Page([[StoredUser(**STORED)]])), {"items": [[ANN]]})
+
     def test_value_of_another_shape_fails(self):
         for cls, value in self.pairs():
             shapes = (cls, {"error": "secret"}), (cls, [value]), (list[cls], value), (cls | int, [value])
@@ -146,20 +159,33 @@ class MaskTest(unittest.TestCase):
         for key in "user_id", "userId":
             self.assertEqual(result(card, {"number": "1234", key: 7}), {"number": "****", "userId": 7})
 
-    def test_other_model_keeps_its_own_mask(self):
+    def test_other_model_with_its_own_mask_fails(self):
         plain, masked = (pydantic.create_model("Card", number=(field, "1234")) for field in (str, Masked))
-        self.assertEqual(result(plain, masked()), {"number": "****"})
+        wallet = pydantic.create_model("Wallet", card=(plain, ...))
+        for annotation, value in (
+            (plain, masked()),
+            (dataclasses.make_dataclass("Card", ["number"]), masked()),
+            (wallet, {"card": masked()}),
+        ):
+            self.assertRaisesRegex(TypeError, "Card (changes|masks)", result, annotation, value)
 
-    def test_other_model_keeps_its_bytes(self):
+    def test_other_class_is_read_by_its_attributes(self):
         class Stored(pydantic.BaseModel):
+            nick_name: str = pydantic.Field("ann", serialization_alias="nickName")
             data: bytes = b"abcd"
 
-            @pydantic.model_serializer(mode="wrap")
-            def write(self, default):
-                return default(self)
+            @property
+            def friends(self):
+                return [StoredUser(**STORED)]
 
-        for cls in pydantic.create_model("File", data=(bytes, ...)), dataclasses.make_dataclass("File", ["data"]):
-            self.assertEqual(result(cls, Stored()), {"data": "YWJjZA=="})
+        user, _ = model_classes()
+        fields = {"nick_name": (str, ""), "data": (pydantic.Base64Bytes, b""), "friends": (list[user], [])}
+        got = result(pydantic.create_model("Public", **fields), Stored())
+        self.assertEqual((got["nick_name"], got["data"].strip(), got["friends"]), ("ann", "YWJjZA==", [ANN]))
+
+    def test_tag_of_a_dict_names_its_model(self):
+        cat, dog = (pydantic.create_model(kind, kind=(Literal[kind], ...), legs=(int, 4)) for kind in ("cat", "dog"))
+        self.assertEqual(result(cat | dog, {"kind": "dog", "secret": "hash"}), {"kind": "dog", "legs": 4})
 
     def test_subclass_with_its_own_mask_fails(self):
         card = pydantic.create_model("Card", number=(str, "1234"))
