@@ -23,6 +23,7 @@ from ._nested import SCALARS, Declared, Dumped, Members, Text, Unsendable
 
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
 _NORMAL = SCALARS | {dict, list, datetime.datetime, datetime.date, decimal.Decimal, uuid.UUID}
+_SHORT = 8  # the rows of a list that are faster to check one by one
 _MINUTE = datetime.timedelta(minutes=1)
 _INPUT_HINT = "; only one positional argument of call or stream can be an input stream"
 
@@ -91,8 +92,9 @@ class Normalizer:
         if self._model is not None and _models.is_version_2(cls) and _models.is_version_2(self._model):
             return self._dumped(_models.dump_nested(value), cls)
         dumped = _models.dump_all(value, cls) if type(value) is list else _models.dump(value, cls)
-        is_small = type(dumped) is dict and {dict, list}.isdisjoint(map(type, dumped.values()))
-        if not is_small and _models.dumps_copy(cls) and (size := _size_if_normal(dumped)):
+        parts = dumped.values() if type(dumped) is dict else [dumped]
+        is_long = any(type(part) is list and len(part) > _SHORT for part in parts)
+        if is_long and _models.dumps_copy(cls) and (size := _size_if_normal(dumped)):
             self.size += size
             return dumped
         return self._dumped(dumped, cls)

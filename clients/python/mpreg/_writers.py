@@ -177,7 +177,7 @@ class _Builder:
             return 0 if value is None else min(member.cost(value) for member in members)
 
         if len(members) == 1:
-            return _Form(members[0].write, cost) if members[0].write is not _same else _Form(cost=cost)
+            return dataclasses.replace(members[0], cost=cost)
         if all(member.write is _same for member in members):
             return _Form(cost=cost)
         # Only pydantic can tell which serializer a text or a number is for.
@@ -282,7 +282,7 @@ def _keys(value: Any) -> abc.Set[str]:
         return value.keys()
     if dataclasses.is_dataclass(value):
         return {field.name for field in dataclasses.fields(value)}
-    return vars(value).keys()
+    return set(vars(value))
 
 
 def _fields(cls: type, fields: dict[str, _Form], required: list[str], is_whole: bool) -> _Form:
@@ -383,8 +383,12 @@ class _Model:
     def write_all(self, values: Any) -> Any:
         if (classes := set(map(type, values))) == {dict}:
             values = list(map(self._built, values))
-            classes = set(map(type, values))
-        return Declared(list(values), self._cls) if classes == {self._cls} else None
+            classes = {self._cls}
+        if not all(issubclass(cls, self._cls) for cls in classes):
+            return None
+        for cls in classes - {self._cls}:
+            _models.check_hiding(cls, self._cls)
+        return Declared(list(values), self._cls)
 
 
 def _write_items(write: Write, items: Any) -> Any:

@@ -191,7 +191,8 @@ class MaskTest(unittest.TestCase):
         card = pydantic.create_model("Card", number=(str, "1234"))
         for field in (Masked, "1234"), (str, pydantic.Field("1234", exclude=True)):
             masked = pydantic.create_model("MaskedCard", __base__=card, number=field)
-            self.assertRaisesRegex(TypeError, "MaskedCard changes how the field 'number'", result, card, masked())
+            for annotation, value in (card, masked()), (list[card], [card(), masked()]):
+                self.assertRaisesRegex(TypeError, "MaskedCard changes how the field 'number'", result, annotation, value)
 
     def test_subclass_with_a_mask_on_its_own_field(self):
         card = pydantic.create_model("Card", number=(Masked, "1234"))
@@ -222,9 +223,9 @@ class MaskTest(unittest.TestCase):
     def test_rows_are_copied(self):
         for field, value in (str, "é"), (float, math.inf), (datetime.date, datetime.date(2020, 2, 24)), (Any, [1]):
             row = pydantic.create_model("Row", tags=(list[field], ...))
-            rows = [row(tags=[value])]
+            rows = [row(tags=[value])] * 9
             snapshot = _values.snapshot(Signature(returning(list[row]), True).write_result(rows), "")
-            want = [{"tags": [copy.copy(value)]}]
+            want = [{"tags": [copy.copy(value)]}] * 9
             rows[0].tags.append(value)
             if isinstance(value, list):
                 rows[0].tags[0].append(2)
@@ -240,4 +241,6 @@ class MaskTest(unittest.TestCase):
             (float, math.nan, "JSON cannot represent nan"),
         ):
             row = pydantic.create_model("Row", f=(field | None, None))
-            self.assertRaisesRegex(ValueError, reason, result, list[row], [row(), row.model_construct(f=value)])
+            for count in 1, 9:
+                rows = [row(), row.model_construct(f=value)] * count
+                self.assertRaisesRegex(ValueError, reason, result, list[row], rows)
