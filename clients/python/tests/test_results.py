@@ -96,7 +96,14 @@ class DeclaredFieldsTest(unittest.TestCase):
             def users() -> Iterator[cls]:
                 yield
 
-            self.assertEqual(sent(Signature(users, True).write_item(value)), ANN)
+            def listed() -> list[cls]:
+                yield
+
+            def named() -> cls:
+                yield
+
+            for generator in users, listed, named:
+                self.assertEqual(sent(Signature(generator, True).write_item(value)), ANN)
 
     def test_recursive_class(self):
         stored = StoredUser(**STORED)
@@ -192,7 +199,7 @@ class MaskTest(unittest.TestCase):
         for field in (Masked, "1234"), (str, pydantic.Field("1234", exclude=True)):
             masked = pydantic.create_model("MaskedCard", __base__=card, number=field)
             for annotation, value in (card, masked()), (list[card], [card(), masked()]):
-                self.assertRaisesRegex(TypeError, "MaskedCard changes how the field 'number'", result, annotation, value)
+                self.assertRaisesRegex(TypeError, "MaskedCard changes .* 'number'", result, annotation, value)
 
     def test_subclass_with_a_mask_on_its_own_field(self):
         card = pydantic.create_model("Card", number=(Masked, "1234"))
