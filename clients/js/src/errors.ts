@@ -1,3 +1,4 @@
+import { errorMark } from "./printing.js";
 import type { Untyped, WireError } from "./protocol.js";
 
 export const codes = Object.freeze({
@@ -29,6 +30,11 @@ export class MpregError extends Error {
     this.details = details;
   }
 
+  /** @internal */
+  get [errorMark](): string {
+    return "error";
+  }
+
   /** Whether the function ran. If it is "no" and details.partial is not set, the call is safe to repeat. */
   get executed(): Executed {
     return (this.details.executed as Executed | undefined) ?? "maybe";
@@ -55,6 +61,11 @@ function sourceDetails(code: number, details: Record<string, unknown>): Record<s
 export class Busy extends MpregError {
   constructor(message = "the worker is busy") {
     super(codes.resourceExhausted, message, { executed: "no" });
+  }
+
+  /** @internal */
+  override get [errorMark](): string {
+    return "busy";
   }
 }
 

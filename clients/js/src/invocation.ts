@@ -1,9 +1,9 @@
-import { Busy, codes, messageOf, MpregError, unencodableResult } from "./errors.js";
+import { codes, messageOf, MpregError, unencodableResult } from "./errors.js";
 import { nextTurn, onAbort } from "./events.js";
 import { parentLink } from "./exchange.js";
 import { Input } from "./input.js";
 import { encodeMessage } from "./messages.js";
-import { PrintableCall, withErrorType } from "./printing.js";
+import { errorKind, PrintableCall, withErrorType } from "./printing.js";
 import { ItemSender } from "./sender.js";
 import { Source } from "./source.js";
 import { inputEnded, isStream, normalize } from "./values.js";
@@ -217,15 +217,14 @@ export class Invocation {
   }
 
   #encodeFailure(thrown: unknown): Encoded {
-    const code = thrown instanceof MpregError && Number.isInteger(thrown.code) ? thrown.code : codes.failed;
-    const declined = thrown instanceof Busy && this.#yielded === 0 && !this.#input?.pulled;
+    const own = errorKind(thrown) ? (thrown as MpregError) : undefined;
+    const code = own && Number.isInteger(own.code) ? own.code : codes.failed;
+    const declined = errorKind(thrown) === "busy" && this.#yielded === 0 && !this.#input?.pulled;
     if (!declined && code < firstApplicationCode) this.#log(thrown);
     const executed = declined ? "no" : undefined;
-    const ours = thrown instanceof MpregError || thrown === this.#canceled.signal.reason;
-    const message = ours ? messageOf(thrown) : withErrorType(thrown, messageOf(thrown));
+    const message = own || thrown === this.#canceled.signal.reason ? messageOf(thrown) : withErrorType(thrown, messageOf(thrown));
     try {
-      const { details } = (thrown ?? {}) as { details?: unknown };
-      return this.#encode({ executed, error: { code, message, details: sendableDetails(details) } });
+      return this.#encode({ executed, error: { code, message, details: sendableDetails(own?.details) } });
     } catch {
       return encodeMessage({ role: "internal-answer", u: this.#call.u, executed, error: { code, message: message.slice(0, 4096) } });
     }
@@ -234,7 +233,7 @@ export class Invocation {
   /** Logs an exception of the function, unless the cancellation explains it. */
   #log(thrown: unknown): void {
     const { signal } = this.#canceled;
-    const causedByCancellation = signal.aborted && (thrown === signal.reason || thrown instanceof MpregError || (thrown as Error | null)?.name === "AbortError");
+    const causedByCancellation = signal.aborted && (thrown === signal.reason || errorKind(thrown) || (thrown as Error | null)?.name === "AbortError");
     if (!causedByCancellation) this.#registration.worker.connection.config.log(`function "${this.#call.command}" failed:`, thrown);
   }
 }

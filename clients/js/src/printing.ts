@@ -6,6 +6,17 @@ import type { WireCall } from "./protocol.js";
 /** The method that Node.js calls to print an object. */
 export const customInspect: unique symbol = Symbol.for("nodejs.util.inspect.custom");
 
+/**
+ * The key of the property that marks an MpregError. Only such an error is meant for callers: the properties of any other may
+ * hold secrets. Unlike instanceof, the mark also works for a second copy of this package, and in a thread.
+ */
+export const errorMark = Symbol.for("mpreg.error");
+
+/** Returns "busy" for a Busy, "error" for any other MpregError, and otherwise undefined. */
+export function errorKind(thrown: unknown): unknown {
+  return (thrown as Record<symbol, unknown> | null | undefined)?.[errorMark];
+}
+
 /** Prefixes the message of an exception with its type, unless that is only Error. */
 export function withErrorType(thrown: unknown, message: string): string {
   try {

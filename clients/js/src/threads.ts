@@ -14,7 +14,7 @@ interface Reply {
   unencodable?: string;
   /** Not a reply, but a request for input. */
   read?: true;
-  failure?: { code?: number; message: string; stack?: string; details?: Fields; busy: boolean };
+  failure?: { code?: number; message: string; stack?: string; details?: Fields; busy?: boolean };
 }
 
 // The build puts the code of that file and of printing.ts here. Without it, postMessage would ignore toJSON and reject methods.
@@ -42,7 +42,7 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
         if (input !== own) throw new Error(inputEnded);
         parentPort.postMessage({ read: true });
         const { done, value, failure } = await new Promise((resolve) => { own.deliver = resolve; });
-        if (failure) throw Object.assign(new Error(failure.message), failure);
+        if (failure) throw Object.assign(new Error(failure.message), failure, failure.code && { [errorMark]: "error" });
         if (done) return;
         yield value;
       }
@@ -74,12 +74,11 @@ const threadProgram = `import("node:worker_threads").then(({ parentPort, workerD
     try {
       reply(await handle(message));
     } catch (e) {
-      const busy = e?.name === "MpregError" && e.constructor.name === "Busy";
       const text = String(e?.message ?? e);
-      const coded = e?.name === "MpregError" || e?.code > 1000; // a DOMException has a small code of its own
-      const failure = { code: e?.code, message: coded ? text : withErrorType(e, text), stack: e?.stack, busy };
+      if (!errorKind(e)) return reply({ failure: { message: withErrorType(e, text), stack: e?.stack } });
+      const failure = { code: e.code, message: text, stack: e.stack, busy: errorKind(e) === "busy" };
       try {
-        reply({ failure: { ...failure, details: encode("details", e?.details).details ?? e?.details } });
+        reply({ failure: { ...failure, details: encode("details", e.details).details ?? e.details } });
       } catch {
         reply({ failure });
       }

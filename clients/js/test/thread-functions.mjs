@@ -28,6 +28,28 @@ export function fail(what) {
   }[what];
 }
 
+const secret = { code: 2005, details: { token: "s3cret" }, data: "s3cret", cause: new Error("s3cret") };
+
+export async function reject(what) {
+  const copy = await import("../mpreg.mjs?copy");
+  class SoldOut extends MpregError {
+    name = "SoldOut";
+  }
+  throw {
+    library: Object.assign(new Error("no"), secret),
+    object: { ...secret, message: "no" },
+    namesake: Object.assign(new Error("no"), secret, { name: "MpregError" }),
+    subclass: new SoldOut(2001, "no", { tray: 2 }),
+    copy: new copy.MpregError(2001, "no", { tray: 2 }),
+    busy: new copy.Busy("no"),
+  }[what];
+}
+
+export async function* rejectLater(what) {
+  yield 1;
+  await reject(what);
+}
+
 export function* count(n) {
   for (let i = 0; i < n; i++) yield i;
   if (n === 1) throw new MpregError(2002, "late");

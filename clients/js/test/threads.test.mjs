@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { client, failure, fakeNode } from "./support.mjs";
-import { fail } from "./thread-functions.mjs";
+import { fail, reject, rejectLater } from "./thread-functions.mjs";
 import { serving } from "./workers.mjs";
 
 const module = new URL("thread-functions.mjs", import.meta.url);
@@ -26,6 +26,29 @@ test("an exception shows its type, in a thread or not", async (t) => {
   })) {
     for (const name of ["inline", "fail"]) assert.equal((await call(name, { args: [what] })).error.message, want, name);
   }
+});
+
+test("only an MpregError, from any copy of the package, has a code and details for the caller", async (t) => {
+  const { call, peer } = await serving(t, { inline: reject, inlineLater: rejectLater, reject: { module }, rejectLater: { module } });
+  for (const [what, want] of Object.entries({
+    library: [1003, {}],
+    object: [1003, {}],
+    namesake: [1003, {}],
+    subclass: [2001, { tray: 2 }],
+    copy: [2001, { tray: 2 }],
+  })) {
+    const check = (name, { error, text }) => {
+      assert.deepEqual([error.code, error.details ?? {}], want, `${name}: ${what}`);
+      assert.doesNotMatch(text, /s3cret/);
+    };
+    for (const name of ["inline", "reject"]) check(name, await call(name, { args: [what] }));
+    for (const name of ["inlineLater", "rejectLater"]) {
+      check(name, await call(name, { args: [what] }));
+      assert.equal((await call(name, { args: [what], stream: true, window: 8 })).item, 1);
+      check(name, await peer.next());
+    }
+  }
+  for (const name of ["inline", "reject"]) assert.equal((await call(name, { args: ["busy"] })).executed, "no", name);
 });
 
 test("a generator in a thread is a stream that can fail and be canceled", async (t) => {
