@@ -15,6 +15,7 @@ import (
 )
 
 // eachWebSocket runs test in parallel with the built-in WebSocket of Node.js and with the ws package.
+// The latter run also uses the oldest cborg that package.json allows, instead of the newest.
 // Without `npm ci`, the former skips only the JavaScript tests that need a package.
 func eachWebSocket(t *testing.T, test func(t *testing.T, node testkit.Interpreter)) {
 	t.Helper()
@@ -22,10 +23,12 @@ func eachWebSocket(t *testing.T, test func(t *testing.T, node testkit.Interprete
 	for _, socket := range []string{"built-in", "ws"} {
 		t.Run(socket, func(t *testing.T) {
 			t.Parallel()
+			cborg := "cborg"
 			if socket == "ws" {
 				testkit.NodeModules(t)
+				cborg = "cborg-oldest"
 			}
-			test(t, node.With("MPREG_TEST_SOCKET="+socket))
+			test(t, node.With("MPREG_TEST_SOCKET="+socket, "MPREG_TEST_CBORG="+cborg))
 		})
 	}
 }

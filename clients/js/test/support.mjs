@@ -11,10 +11,12 @@ if (process.env.MPREG_TEST_SOCKET === "ws") delete globalThis.WebSocket;
 
 class MissingPackage extends Error {}
 
+const aliases = { cborg: process.env.MPREG_TEST_CBORG };
+
 /** Imports a package that `npm ci` installs. Without it, the test is skipped, or fails if MPREG_TEST_NPM=require. */
 export async function load(name) {
   try {
-    return await import(name);
+    return await import(aliases[name] ?? name);
   } catch (error) {
     if (error.code !== "ERR_MODULE_NOT_FOUND" || process.env.MPREG_TEST_NPM === "require") throw error;
     throw new MissingPackage(`needs ${name}`);
