@@ -28,6 +28,9 @@ func (d Dynamic) prepare(f *Func) error {
 	return nil
 }
 
+// IsDynamic reports whether f was created from a [Dynamic].
+func (f *Func) IsDynamic() bool { return f.dynamic != nil }
+
 // runDynamic is like run, for a [Dynamic] function.
 func (f *Func) runDynamic(ctx context.Context, fr *frame, caller Caller) (codec.Value, error) {
 	args := make([]any, len(fr.params))

@@ -17,6 +17,7 @@ var errCoded = rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedMaybe, "coded")
 // failingCaller rejects every stream item with errCoded.
 type failingCaller struct{ caller }
 
+func (*failingCaller) Opened()                                 {}
 func (*failingCaller) TakesItems() bool                        { return true }
 func (*failingCaller) FromExact() bool                         { return false }
 func (*failingCaller) TakesPatch() bool                        { return false }

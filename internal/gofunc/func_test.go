@@ -27,6 +27,7 @@ func (*caller) BeginCopy(int64) error                   { return nil }
 func (*caller) EndCopy(int64)                           {}
 func (*caller) Returned(int64) error                    { return nil }
 func (*caller) Encode(x any) (codec.Value, error)       { return codec.Encode(codec.JSON{}, x) }
+func (*caller) Opened()                                 {}
 func (*caller) TakesItems() bool                        { return false }
 func (*caller) FromExact() bool                         { return false }
 func (*caller) TakesPatch() bool                        { return false }

@@ -18,6 +18,7 @@ type keeper struct {
 	items []codec.Value
 }
 
+func (*keeper) Opened()          {}
 func (*keeper) TakesItems() bool { return true }
 func (*keeper) FromExact() bool  { return false }
 func (*keeper) TakesPatch() bool { return false }

@@ -52,6 +52,7 @@ func (discarder) BeginCopy(int64) error                   { return nil }
 func (discarder) EndCopy(int64)                           {}
 func (discarder) Returned(int64) error                    { return nil }
 func (d discarder) Encode(x any) (codec.Value, error)     { return codec.Encode(d.codec, x) }
+func (discarder) Opened()                                 {}
 func (discarder) TakesItems() bool                        { return true }
 func (discarder) FromExact() bool                         { return false }
 func (discarder) TakesPatch() bool                        { return false }
