@@ -111,6 +111,7 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
+	defer func(wire wireForm) { s.wire = wire }(s.wire) // the number belongs to the field, and not to its type
 	switch outer, own := a.enclosing[t], a.form.Methods(t); {
 	case outer != nil && s.opaque(): // makes the schema cyclic; a comparison ends with the provider's, which is finite
 		*s = *outer
