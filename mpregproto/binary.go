@@ -17,7 +17,8 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// Binary is the codec that writes messages in protobuf's wire format, and all other values as [codec.CBOR] does:
+// Binary is the codec that writes messages in protobuf's wire format, and all other values as [codec.CBOR] does.
+// It is the default for values whose types hold messages. To use it for all values, and never fall back to field names:
 //
 //	client := mpreg.NewClient(url, mpreg.UseCodec(mpregproto.Binary{}))
 //

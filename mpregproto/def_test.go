@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
 	"github.com/mpreg/mpreg/internal/testkit/shoppb"
@@ -55,11 +56,19 @@ func TestCheckDistinguishesScalarTypes(t *testing.T) {
 	s.MustRegister("duration", func(*durationpb.Duration) {})
 	s.MustRegister("mask", func(*fieldmaskpb.FieldMask) {})
 	s.MustRegister("float", func(*wrapperspb.FloatValue) {})
-	ctx, c := t.Context(), s.Client()
+	const (
+		duration mpreg.Def[func(context.Context, *timestamppb.Timestamp) error]  = "duration"
+		mask     mpreg.Def[func(context.Context, *durationpb.Duration) error]    = "mask"
+		float    mpreg.Def[func(context.Context, *wrapperspb.DoubleValue) error] = "float"
+	)
+	ctx, byName := t.Context(), s.Client().With(mpreg.UseCodec(codec.JSON{}))
 	for want, err := range map[string]error{
-		"takes a google.protobuf.Duration":  mpreg.Def[func(context.Context, *timestamppb.Timestamp) error]("duration").Check(ctx, c),
-		"takes a google.protobuf.FieldMask": mpreg.Def[func(context.Context, *durationpb.Duration) error]("mask").Check(ctx, c),
-		"takes a 32-bit float":              mpreg.Def[func(context.Context, *wrapperspb.DoubleValue) error]("float").Check(ctx, c),
+		"takes a google.protobuf.Duration":  duration.Check(ctx, byName),
+		"takes a google.protobuf.FieldMask": mask.Check(ctx, byName),
+		"takes a 32-bit float":              float.Check(ctx, byName),
+		"takes google.protobuf.Duration":    duration.Check(ctx, s.Client()),
+		"takes google.protobuf.FieldMask":   mask.Check(ctx, s.Client()),
+		"takes google.protobuf.FloatValue":  float.Check(ctx, s.Client()),
 	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

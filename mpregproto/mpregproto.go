@@ -8,8 +8,9 @@
 // Import it in every program that encodes or decodes messages. Nodes that only relay them do not need
 // it. A package that uses messages while it is being initialized must import it itself.
 //
-// The codec [Binary] is the fastest, and has the compatibility rules of gRPC. The rest of this page is about
-// messages in the JSON and CBOR codecs.
+// Unless you set a codec, messages travel between Go programs in the codec [Binary], which has the compatibility
+// rules of gRPC. docs/guides/protobuf.md lists the exceptions. The rest of this page is about messages in the JSON
+// and CBOR codecs, which other callers and workers use.
 //
 // # Encoding
 //

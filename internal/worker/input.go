@@ -7,6 +7,7 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/link"
+	"github.com/mpreg/mpreg/internal/protoscan"
 	"github.com/mpreg/mpreg/internal/rpc"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -129,7 +130,7 @@ func (in *input) appendItem(dst []byte, id string, item codec.Value) ([]byte, er
 		return dst, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedYes, "want bytes, not text")
 	}
 	if wire.IsForGoOnly(item) {
-		converted, err := item.In(codec.CBOR{})
+		converted, err := protoscan.ForWorker(item)
 		if err != nil {
 			return dst, rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedYes, "cannot convert it for a worker: %v", err)
 		}

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook"
+	"github.com/mpreg/mpreg/internal/protoscan"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 	"github.com/mpreg/mpreg/internal/wire"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
@@ -18,7 +18,8 @@ import (
 // of an input stream, or return a message that is not encoded by protobuf's rules.
 func (c *Call) checkCodec() error {
 	j := c.job
-	codecMissing := j.Request.Accept == cborext.BinaryName && j.Codec.Name() != cborext.BinaryName
+	codecMissing := j.Request.Accept == cborext.BinaryName && j.Codec.Name() != cborext.BinaryName ||
+		len(j.Request.MessageTypes) > 0 && cborext.BinaryCodec() == nil
 	if !codecMissing || c.runner.offers.IsBuiltin(c.cmd.Function) {
 		return nil
 	}
@@ -38,7 +39,7 @@ func convertForWorker(inv *hook.Invocation) error {
 		if !wire.IsForGoOnly(v) {
 			continue
 		}
-		inv.Args[i], err = v.In(codec.CBOR{})
+		inv.Args[i], err = protoscan.ForWorker(v)
 		if err != nil {
 			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert args[%d] for a worker: %v", i, err)
 		}
@@ -52,7 +53,7 @@ func convertForWorker(inv *hook.Invocation) error {
 			inv.Kwargs = maps.Clone(inv.Kwargs)
 			cloned = true
 		}
-		inv.Kwargs[key], err = v.In(codec.CBOR{})
+		inv.Kwargs[key], err = protoscan.ForWorker(v)
 		if err != nil {
 			return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "cannot convert keyword %q for a worker: %v", key, err)
 		}

@@ -21,6 +21,15 @@ type BinaryAdapter interface {
 	Decode(item []byte, message any, mustMatch bool) *Mismatch
 	// Resolve decodes a message into the type that it names. The error may wrap cborext.ErrUnknownType.
 	Resolve(item []byte) (message any, err error)
+	// Name returns the full name of a message's type, or "" for a dynamic message without a descriptor.
+	Name(message any) string
+	// Has reports whether the program has the type with a full name.
+	Has(name string) bool
+	// HasUnknown reports whether a message has unknown fields, at any depth.
+	HasUnknown(message any) bool
+	// CheckKnown returns an error if a message in data, which is well-formed, has fields that its type here lacks. The
+	// error wraps cborext.ErrUnknownType.
+	CheckKnown(data []byte) error
 	// Get returns the encoded part of a message at path, and reports whether there is one.
 	Get(message any, path []string) (item []byte, ok bool)
 	// CheckField returns an error if path leads to a message within message, and ends in a field that it lacks.
