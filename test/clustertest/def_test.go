@@ -3,7 +3,6 @@ package clustertest_test
 import (
 	"context"
 	"errors"
-	"iter"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,27 +36,4 @@ func TestCallAllAndCheckWaitForRoute(t *testing.T) {
 			testkit.Must(t, use(ctx, client))
 		})
 	}
-}
-
-func TestDefinitionOfAStreamWithAnError(t *testing.T) {
-	const watch mpreg.Def[func(context.Context, bool) (iter.Seq2[int, error], error)] = "watch"
-	synctest.Test(t, func(t *testing.T) {
-		n := mpregtest.NewCluster(t, 1).Node(0)
-		testkit.Must(t, watch.Register(n.Server(), func(ctx context.Context, fails bool) (iter.Seq2[int, error], error) {
-			if fails {
-				return nil, errors.New("no such topic")
-			}
-			return ticks(ctx, 1, 0), nil
-		}, nil))
-		testkit.Must(t, watch.Check(t.Context(), n.Client()))
-		for _, fails := range []bool{false, true} {
-			items, err := watch.Bind(n.Client())(t.Context(), fails)
-			testkit.Must(t, err)
-			next, stop := iter.Pull2(items)
-			if _, err, ok := next(); !ok || (err != nil) != fails {
-				t.Errorf("the first item: got %v, %t; want an error: %t", err, ok, fails)
-			}
-			stop()
-		}
-	})
 }

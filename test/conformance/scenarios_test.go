@@ -138,6 +138,7 @@ var scenarios = []scenario{
 	{"stream/memory-limit", streamWithMemoryLimit, "Concurrent streams of large items arrive whole on nodes with a memory limit."},
 	{"stream/conversions", streamConversions, "A stream can be read as a list, and a result as a stream."},
 	{"stream/error", streamError, "An error follows the items that preceded it."},
+	{"stream/starts-at-call", streamStartsAtCall, "A Go function that returns a stream and an error starts at the call, once, and fails there."},
 	{"stream/backpressure", streamBackpressure, "A slow caller stalls its function, and no other call."},
 	{"stream/caller-leaves", streamCallerLeaves, "The function stops when its caller leaves."},
 	{"stream/interrupted-read", streamInterruptedRead, "After a failed or interrupted read, the next one does not report a clean end."},
@@ -249,6 +250,10 @@ var exclusions = []exclusion{
 	{
 		[]string{"values/own-types", "values/nil", "graph/http-status"},
 		[]string{worker, javascriptWorker}, "The worker does not convert arguments.",
+	},
+	{
+		[]string{"stream/starts-at-call"},
+		[]string{"websocket", "http", "cli", "python", "python-blocking", "javascript", "grpc-stubs"}, "Only a Go definition has this form.",
 	},
 	{
 		[]string{"values/protobuf"},
