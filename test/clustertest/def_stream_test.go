@@ -138,14 +138,14 @@ func TestUnreadStreamEnds(t *testing.T) {
 		wantLoop(t, canceled, nil, mpreg.Canceled)
 
 		expired := b.mustOpen(t.Context(), t, c.With(mpreg.Timeout(time.Second)), "endless")
-		<-time.After(2 * time.Second)
+		testkit.Pass(2 * time.Second)
 		b.want(t, 2, 0)
 		wantLoop(t, expired, nil, mpreg.DeadlineExceeded)
 
 		kept := b.mustOpen(context.WithoutCancel(t.Context()), t, c, "live")
 		b.mustOpen(context.WithoutCancel(t.Context()), t, c, "endless")
 		runtime.GC()
-		<-time.After(2 * time.Second)
+		testkit.Pass(2 * time.Second)
 		b.want(t, 4, 1)
 		b.published <- 7
 		wantLoop(t, kept, []int{7}, 0)

@@ -16,7 +16,7 @@ func streamStartsAtCall(c *cell) {
 	)
 	client := c.goClient()
 	if _, onNode := c.host.(*node); onNode { // a slow worker's error would arrive in the loop
-		if _, err := fail.Bind(client)(c.ctx, c.newProbe().key, "code"); !errors.Is(err, mpreg.Code(outOfPaper)) {
+		if _, err := fail.Bind(client)(c.ctx, c.newProbe().key, "code"); !errors.Is(err, outOfPaper) {
 			c.Errorf("the call of a function that fails: got %v, want code %d", err, outOfPaper)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/mpreg/mpreg/internal/testkit/evolvepb/oldpb"
+	"google.golang.org/protobuf/types/known/typepb"
 )
 
 //go:generate go tool mpreggen -prefix notes Notes
@@ -14,8 +14,8 @@ import (
 
 // Notes has protobuf messages in each position, and a stream that comes with an error.
 type Notes interface {
-	Mirror(ctx context.Context, note *oldpb.Added, fail bool) (*oldpb.Added, error)
-	Touch(ctx context.Context, note *oldpb.Added) error
-	Repeat(ctx context.Context, note *oldpb.Added) iter.Seq2[*oldpb.Added, error]
-	Follow(ctx context.Context, note *oldpb.Added) (iter.Seq2[*oldpb.Added, error], error)
+	Mirror(ctx context.Context, note *typepb.EnumValue, fail bool) (*typepb.EnumValue, error)
+	Touch(ctx context.Context, note *typepb.EnumValue) error
+	Repeat(ctx context.Context, note *typepb.EnumValue) iter.Seq2[*typepb.EnumValue, error]
+	Follow(ctx context.Context, note *typepb.EnumValue) (iter.Seq2[*typepb.EnumValue, error], error)
 }

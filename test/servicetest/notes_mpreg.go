@@ -10,21 +10,21 @@ import (
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/exact"
-	"github.com/mpreg/mpreg/internal/testkit/evolvepb/oldpb"
 	_ "github.com/mpreg/mpreg/mpregproto"
+	"google.golang.org/protobuf/types/known/typepb"
 )
 
 // NotesFollow defines [Notes.Follow] for call graphs and checks.
-const NotesFollow mpreg.Def[func(ctx context.Context, note *oldpb.Added) (iter.Seq2[*oldpb.Added, error], error)] = "notes.Follow"
+const NotesFollow mpreg.Def[func(ctx context.Context, note *typepb.EnumValue) (iter.Seq2[*typepb.EnumValue, error], error)] = "notes.Follow"
 
 // NotesMirror defines [Notes.Mirror] for call graphs and checks.
-const NotesMirror mpreg.Def[func(ctx context.Context, note *oldpb.Added, fail bool) (*oldpb.Added, error)] = "notes.Mirror"
+const NotesMirror mpreg.Def[func(ctx context.Context, note *typepb.EnumValue, fail bool) (*typepb.EnumValue, error)] = "notes.Mirror"
 
 // NotesRepeat defines [Notes.Repeat] for call graphs and checks.
-const NotesRepeat mpreg.Def[func(ctx context.Context, note *oldpb.Added) iter.Seq2[*oldpb.Added, error]] = "notes.Repeat"
+const NotesRepeat mpreg.Def[func(ctx context.Context, note *typepb.EnumValue) iter.Seq2[*typepb.EnumValue, error]] = "notes.Repeat"
 
 // NotesTouch defines [Notes.Touch] for call graphs and checks.
-const NotesTouch mpreg.Def[func(ctx context.Context, note *oldpb.Added) (*oldpb.Added, error)] = "notes.Touch"
+const NotesTouch mpreg.Def[func(ctx context.Context, note *typepb.EnumValue) (*typepb.EnumValue, error)] = "notes.Touch"
 
 var (
 	_Notes_form = exact.NewForm(nil, nil)
@@ -36,7 +36,7 @@ var (
 )
 
 func init() {
-	exact.DeclareItem[*oldpb.Added]()
+	exact.DeclareItem[*typepb.EnumValue]()
 }
 
 // RegisterNotes registers the methods of impl with the given locs. For options, use [NotesRegistrar].
@@ -76,25 +76,25 @@ type NotesClient []mpreg.CallOption
 var _ Notes = NotesClient{}
 
 // Follow calls [NotesFollow].
-func (c NotesClient) Follow(ctx context.Context, note *oldpb.Added) (result iter.Seq2[*oldpb.Added, error], err error) {
+func (c NotesClient) Follow(ctx context.Context, note *typepb.EnumValue) (result iter.Seq2[*typepb.EnumValue, error], err error) {
 	err = _NotesFollow.Call(ctx, c, []any{&note}, &result)
 	return result, err
 }
 
 // Mirror calls [NotesMirror].
-func (c NotesClient) Mirror(ctx context.Context, note *oldpb.Added, fail bool) (result *oldpb.Added, err error) {
+func (c NotesClient) Mirror(ctx context.Context, note *typepb.EnumValue, fail bool) (result *typepb.EnumValue, err error) {
 	err = _NotesMirror.Call(ctx, c, []any{&note, &fail}, &result)
 	return result, err
 }
 
 // Repeat calls [NotesRepeat].
-func (c NotesClient) Repeat(ctx context.Context, note *oldpb.Added) (result iter.Seq2[*oldpb.Added, error]) {
+func (c NotesClient) Repeat(ctx context.Context, note *typepb.EnumValue) (result iter.Seq2[*typepb.EnumValue, error]) {
 	_ = _NotesRepeat.Call(ctx, c, []any{&note}, &result)
 	return result
 }
 
 // Touch calls [NotesTouch].
-func (c NotesClient) Touch(ctx context.Context, note *oldpb.Added) (err error) {
+func (c NotesClient) Touch(ctx context.Context, note *typepb.EnumValue) (err error) {
 	err = _NotesTouch.Call(ctx, c, []any{&note})
 	return err
 }

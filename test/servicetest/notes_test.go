@@ -8,33 +8,33 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/typepb"
 
 	"github.com/mpreg/mpreg/exact"
 	"github.com/mpreg/mpreg/internal/testkit"
-	"github.com/mpreg/mpreg/internal/testkit/evolvepb/oldpb"
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
 type notebook struct{ followed int }
 
-func (*notebook) Mirror(_ context.Context, note *oldpb.Added, fail bool) (*oldpb.Added, error) {
+func (*notebook) Mirror(_ context.Context, note *typepb.EnumValue, fail bool) (*typepb.EnumValue, error) {
 	if fail {
 		return note, errLost
 	}
 	return note, nil
 }
 
-func (*notebook) Touch(_ context.Context, note *oldpb.Added) error {
-	note.Id++
+func (*notebook) Touch(_ context.Context, note *typepb.EnumValue) error {
+	note.Number++
 	return nil
 }
 
-func (*notebook) Repeat(_ context.Context, note *oldpb.Added) iter.Seq2[*oldpb.Added, error] {
-	return func(yield func(*oldpb.Added, error) bool) { yield(note, nil) }
+func (*notebook) Repeat(_ context.Context, note *typepb.EnumValue) iter.Seq2[*typepb.EnumValue, error] {
+	return func(yield func(*typepb.EnumValue, error) bool) { yield(note, nil) }
 }
 
-func (n *notebook) Follow(ctx context.Context, note *oldpb.Added) (iter.Seq2[*oldpb.Added, error], error) {
-	if n.followed++; note.GetId() == 0 {
+func (n *notebook) Follow(ctx context.Context, note *typepb.EnumValue) (iter.Seq2[*typepb.EnumValue, error], error) {
+	if n.followed++; note.GetNumber() == 0 {
 		return nil, errLost
 	}
 	return n.Repeat(ctx, note), nil
@@ -47,8 +47,8 @@ func serveNotes(t *testing.T) (*notebook, Notes) {
 	return impl, NotesClient{exact.Via(node.Client())}
 }
 
-func noteWithUnknownField(id int32) *oldpb.Added {
-	note := &oldpb.Added{Id: id}
+func noteWithUnknownField(id int32) *typepb.EnumValue {
+	note := &typepb.EnumValue{Number: id}
 	note.ProtoReflect().SetUnknown([]byte{0x78, 1})
 	return note
 }
@@ -56,14 +56,14 @@ func noteWithUnknownField(id int32) *oldpb.Added {
 func TestMessagesKeepUnknownFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, notes := serveNotes(t)
-		ctx, want, got := t.Context(), noteWithUnknownField(2), map[string]*oldpb.Added{}
+		ctx, want, got := t.Context(), noteWithUnknownField(2), map[string]*typepb.EnumValue{}
 		got["result"], _ = notes.Mirror(ctx, want, false)
 		got["result with an error"], _ = notes.Mirror(ctx, want, true)
 		got["changed argument"] = noteWithUnknownField(1)
 		testkit.Must(t, notes.Touch(ctx, got["changed argument"]))
 		followed, err := notes.Follow(ctx, want)
 		testkit.Must(t, err)
-		for path, items := range map[string]iter.Seq2[*oldpb.Added, error]{"lazy stream": notes.Repeat(ctx, want), "stream": followed} {
+		for path, items := range map[string]iter.Seq2[*typepb.EnumValue, error]{"lazy stream": notes.Repeat(ctx, want), "stream": followed} {
 			got[path] = nil
 			for item := range items {
 				got[path] = item
@@ -80,10 +80,10 @@ func TestMessagesKeepUnknownFields(t *testing.T) {
 func TestStreamMethodRunsAtTheCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		impl, notes := serveNotes(t)
-		if items, err := notes.Follow(t.Context(), new(oldpb.Added)); items != nil || !errors.Is(err, errLost) {
+		if items, err := notes.Follow(t.Context(), new(typepb.EnumValue)); items != nil || !errors.Is(err, errLost) {
 			t.Errorf("got a stream: %t, and %v; want only %v", items != nil, err, errLost)
 		}
-		_, err := notes.Follow(t.Context(), &oldpb.Added{Id: 1})
+		_, err := notes.Follow(t.Context(), &typepb.EnumValue{Number: 1})
 		if synctest.Wait(); err != nil || impl.followed != 2 {
 			t.Errorf("without a loop: got %v after %d runs, want no error after 2", err, impl.followed)
 		}
