@@ -58,7 +58,11 @@ var extensionCases = [][2]string{
 	{"d90102 82 0102", "[1,2]"},
 	{"d903ec 6a 323032362d30332d3031", `"2026-03-01"`},
 	{"a2 6161 d9d9f7" + hexMatrix + hexUUID + hexPrice, `{"` + textUUID + `":19.90,"a":[[1,2,3],[4,5,6]]}`},
-	{"82 d840 01 c4 01", "[1,1]"}, // with other content the tags are dropped
+	{"c5 82 20 03", "1.5"}, {"c5 82 01 22", "-6.0"}, {"c5 82 00 00", "0.0"},
+	{"d90410 82 820203 d840 46 010402050306", "[[1,2,3],[4,5,6]]"},
+	{"d90410 82 83020102 84 01 1903e8 6161 f6", `[[[1,"a"]],[[1000,null]]]`},
+	{"d820 63 613a62", `"a:b"`}, {"d90103 a1 6161 01", `{"a":1}`},
+	{"81 d84c 46 312e35452b33", "[1.5E+3]"},
 }
 
 func TestExtensionsAsJSON(t *testing.T) {
@@ -68,7 +72,7 @@ func TestExtensionsAsJSON(t *testing.T) {
 			t.Errorf("%s: got %s, %v, want %s", tt[0], got, err, tt[1])
 		}
 		// The library drops all these tags, as an HTTP caller's may.
-		plain, err := cborext.Plain(v.Bytes())
+		plain, err := cborext.Plain(v.Bytes(), codec.CBOR{})
 		var got, want any
 		if err != nil || cbor.Unmarshal(plain, &got) != nil {
 			t.Fatalf("%s: %x, %v", tt[0], plain, err)
@@ -77,11 +81,11 @@ func TestExtensionsAsJSON(t *testing.T) {
 		if want, err = v.Any(); err != nil || !sameTree(got, want) || len(plain) > 8*len(v.Bytes()) {
 			t.Errorf("%s: plain %x is %v, want %v, %v", tt[0], plain, got, want, err)
 		}
-		if again, _ := cborext.Plain(plain); !bytes.Equal(again, plain) {
+		if again, _ := cborext.Plain(plain, codec.CBOR{}); !bytes.Equal(again, plain) {
 			t.Errorf("%s: %x still has tags", tt[0], plain)
 		}
 	}
-	if plain, _ := cborext.Plain(fromHex(hexLong).Bytes()); string(plain) != "\x761.00000000000000000001" {
+	if plain, _ := cborext.Plain(fromHex(hexLong).Bytes(), codec.CBOR{}); string(plain) != "\x761.00000000000000000001" {
 		t.Errorf("a decimal that a float would round became %x", plain)
 	}
 }
@@ -178,15 +182,16 @@ func TestExtensionsAsGoTypes(t *testing.T) {
 	}
 }
 
-// TestUnmarkedTags: what Go types write for themselves decodes as if the tags were unknown, where that fits.
-func TestUnmarkedTags(t *testing.T) {
+// An HTTP caller or a MarshalCBOR method writes tags without the mark of an attachment.
+func TestUnmarkedTagsAreReadAlike(t *testing.T) {
 	for _, tt := range []struct {
 		hex  string
 		want any
 	}{
-		{hexPrice, [2]int{-2, 1990}},
-		{"82 d840 41 07" + hexPrice, []any{[]byte{7}, []any{int64(-2), int64(1990)}}},
-		{"d84d 42 0100", []byte{1, 0}},
+		{"82 d840 41 07" + hexPrice, []any{[]any{int64(7)}, 19.9}},
+		{"d84d 42 0100", []byte{1}},
+		{hexPrice, json.Number("19.90")},
+		{"d828 82 820202 84 05060708", [][]float64{{5, 6}, {7, 8}}},
 		{hexPrice, 19.9},
 		{hexFloats, []float32{1.5, 0.1}},
 		{hexMatrix, [][]int{{1, 2, 3}, {4, 5, 6}}},
@@ -196,7 +201,7 @@ func TestUnmarkedTags(t *testing.T) {
 		if err := (codec.CBOR{}).Decode(data, got.Interface()); err != nil || !reflect.DeepEqual(got.Elem().Interface(), tt.want) {
 			t.Errorf("%s into %T: got %v, %v, want %v", tt.hex, tt.want, got.Elem(), err, tt.want)
 		}
-		if plain, _ := cborext.Plain(data); hex.EncodeToString(plain) != strings.ReplaceAll(tt.hex, " ", "") || len(data) != cborext.UnmarkedSize(marked) {
+		if plain, _ := cborext.Plain(data, codec.CBOR{}); hex.EncodeToString(plain) != strings.ReplaceAll(tt.hex, " ", "") || len(data) != cborext.UnmarkedSize(marked) {
 			t.Errorf("%s became %x", tt.hex, plain)
 		}
 	}
@@ -206,7 +211,12 @@ func TestUnmarkedTags(t *testing.T) {
 var invalidExtensions = [][2]string{
 	{"d855 43 000000", "whole elements"},
 	{"d853 50 00000000000000000000000000000000", "not supported"},
-	{"d84c 41 00", "not supported"},
+	{"d84c 41 00", "one valid value"},
+	{"d84c 43 312c32", "one valid value"},
+	{"c5 82 190400 01", "must fit a float64"},
+	{"c5 82 3a7fffffff 01", "must fit a float64"},
+	{"c5 82 00 1b0020000000000001", "must fit a float64"},
+	{"d828 82 8101 81 c601", "must be numbers"},
 	{"d828 81 80", "must be a shape"},
 	{"d828 82 8120 80", "non-negative"},
 	{"d828 82 8102 d840 41 00", "cannot have 1 elements"},
@@ -226,12 +236,52 @@ func TestInvalidExtensions(t *testing.T) {
 	for _, tt := range invalidExtensions {
 		v := fromHex(tt[0])
 		_, jsonErr := v.In(codec.JSON{})
-		_, plainErr := cborext.Plain(v.Bytes())
+		_, plainErr := cborext.Plain(v.Bytes(), codec.CBOR{})
 		for _, err := range []error{jsonErr, plainErr, v.Decode(new(any)), v.Decode(new([]byte)), v.Decode(new([]codec.Value))} {
 			if err == nil || !strings.Contains(err.Error(), tt[1]) {
 				t.Errorf("%s: got %v, want %q", tt[0], err, tt[1])
 			}
 		}
+	}
+}
+
+func TestUnknownTagsAreRejected(t *testing.T) {
+	for data, dsts := range map[string][]any{
+		"d81e 82 0103":          {new([]int), new([2]float64), new(json.RawMessage)}, // the rational number 1/3
+		"d864 194e20":           {new(int), new(*float64), new(time.Duration)},       // a date in days
+		"d9d9f7 d81e 82 0103":   {new([]int)},
+		"d81e d9d9f7 82 0103":   {new([]int)},
+		"c4 01":                 {new(int)},
+		"c2 01":                 {new(int)},
+		"d90102 a0":             {new(struct{}), new(map[string]int)},
+		"81 d863 f6":            {new([]*int)},
+		"a1 614e d863 6161":     {new(struct{ N string }), new(map[string]string)},
+		"dbffffffffffffffff 01": {new(int)},
+	} {
+		v := fromHex(data)
+		_, jsonErr := v.In(codec.JSON{})
+		errs := []error{jsonErr, v.Decode(new(any))}
+		for _, dst := range dsts {
+			errs = append(errs, v.Decode(dst))
+		}
+		for k, err := range errs {
+			if err == nil || !strings.Contains(err.Error(), "tag") {
+				t.Errorf("%s, receiver %d: got error %v, want one about the tag", data, k, err)
+			}
+		}
+	}
+}
+
+func TestUnknownTagReachesATypeThatReadsIt(t *testing.T) {
+	var got struct {
+		T *cbor.Tag
+		R cbor.RawMessage
+		V codec.Value
+	}
+	err := fromHex("a4 6152 d86301 6154 d86301 6156 d86301 6158 d86301").Decode(&got) // X is ignored
+	const item = "\xd8\x63\x01"
+	if err != nil || *got.T != (cbor.Tag{Number: 99, Content: int64(1)}) || string(got.R) != item || string(got.V.Bytes()) != item {
+		t.Errorf("got %v and error %v, want 99(1) in each field", got, err)
 	}
 }
 
@@ -324,7 +374,7 @@ func FuzzExtensions(f *testing.F) {
 		}
 		data = cborext.Mark(data)
 		v := codec.Raw(codec.CBOR{}, data)
-		plain, plainErr := cborext.Plain(data)
+		plain, plainErr := cborext.Plain(data, codec.CBOR{})
 		first, found := v.Get("0")
 		_, _ = v.Decode(new([][]float32)), v.Decode(new(map[string]json.Number))
 		tree, err := v.Any()

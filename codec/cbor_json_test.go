@@ -55,7 +55,7 @@ func TestJSONFromCBORMatchesTheTree(t *testing.T) {
 	items := expanding()
 	items["long text"] = append([]byte{0x7a, 0, 3, 0, 0}, strings.Repeat("\u2028", 1<<16)...)
 	items["keys"] = fromHex("a4 1864 03 20 00 6161 02 f5 01").Bytes()
-	items["tagged elements"] = fromHex("d828 82 8103 83 c101 c6c24101 3bffffffffffffffff").Bytes()
+	items["tagged elements"] = fromHex("d828 82 8103 83 c101 d5c24101 3bffffffffffffffff").Bytes()
 	for name, data := range items {
 		v := codec.Raw(codec.CBOR{}, data)
 		tree, err := v.Any()

@@ -172,7 +172,7 @@ func TestCBORErrors(t *testing.T) {
 		})
 	}
 	var x any
-	if err := (codec.CBOR{}).Decode([]byte(strings.Repeat("\xd0", 16)+"\x01"), &x); err != nil || x != int64(1) {
+	if err := (codec.CBOR{}).Decode([]byte(strings.Repeat("\xd5", 16)+"\x01"), &x); err != nil || x != int64(1) {
 		t.Errorf("16 tags: %v, %v", x, err)
 	}
 	err := codec.CBOR{}.Decode([]byte("\xa1\x63age\x61x"), new(person))
@@ -276,7 +276,7 @@ func TestStructsSurvive(t *testing.T) {
 
 // TestCBORLibraryTypes: types of the library itself can be encoded and decoded.
 func TestCBORLibraryTypes(t *testing.T) {
-	for _, v := range []any{cbor.RawMessage("\x01"), cbor.Tag{Number: 99, Content: 1}, []any{cbor.RawMessage("\x01")}} {
+	for _, v := range []any{cbor.RawMessage("\x01"), cbor.Tag{Number: 32, Content: "a:b"}, []any{cbor.RawMessage("\x01")}} {
 		if _, err := encode(t, codec.CBOR{}, v).Any(); err != nil {
 			t.Errorf("%T: %v", v, err)
 		}

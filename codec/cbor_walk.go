@@ -7,7 +7,7 @@ import (
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
-// Supported tags, in addition to those of package cborext. Other tags are dropped and their content is decoded.
+// The tags that this package reads itself. [cborext.CheckTags] knows all that are supported.
 const (
 	tagTimeText  = 0
 	tagTimeUnix  = 1

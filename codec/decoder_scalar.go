@@ -105,7 +105,7 @@ func (d *decoder) special(t *target, it *item, v reflect.Value) bool {
 	return false
 }
 
-// number sets a json.Number. CBOR writes one within a struct as text.
+// number sets a json.Number. Like encoding/json, it accepts a number in quotes.
 func (d *decoder) number(it *item, v reflect.Value) bool {
 	var text string
 	switch it.kind {

@@ -10,12 +10,12 @@ import (
 	"github.com/mpreg/mpreg/internal/typemap"
 )
 
-// A dialect caches the sources and targets of a [generated.Form], for JSON and then CBOR. The mode of an encoder or decoder has
+// A dialect caches the sources and targets of a [generated.Form]. The mode of an encoder or decoder has
 // the ID of its form, and 0 for the public one.
 type dialect struct {
 	form    *generated.Form // nil for the public form
-	sources [2]typemap.Map[*source]
-	targets [2]targets
+	sources [syntaxCount]typemap.Map[*source]
+	targets [2]targets // for JSON and then CBOR
 }
 
 var (
@@ -59,8 +59,10 @@ func (mode decodeMode) targets(inCBOR bool) *targets {
 	return &dialectOf(uint32(mode >> modeBits)).targets[indexOf(inCBOR)]
 }
 
+func (e encoder) dialect() *dialect { return dialectOf(uint32(e.mode >> optionBits)) }
+
 func (e encoder) sourceOf(t reflect.Type) *source {
-	return dialectOf(uint32(e.mode>>optionBits)).sourceOf(t, e.inCBOR)
+	return e.dialect().sourceOf(t, syntax(indexOf(e.inCBOR)))
 }
 
 // withoutForm returns v with its own codec in place of a [generated.Carrier], and the form in that, or else nil.

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"math/big"
 	"reflect"
 	"slices"
 	"time"
@@ -38,23 +37,6 @@ func appendCBORFloat32(dst []byte, v reflect.Value) []byte {
 		f, _ = reflect.TypeAssert[float32](v.Convert(reflect.TypeFor[float32]()))
 	}
 	return binary.BigEndian.AppendUint32(append(dst, cborhead.Float32), math.Float32bits(f))
-}
-
-// appendCBORBig appends n as an integer if it fits, and otherwise as a bignum (RFC
-// 8949, section 3.4.3). Both forms write a negative n as -1-n.
-func appendCBORBig(dst []byte, n *big.Int) []byte {
-	major := cborhead.Uint
-	tag := uint64(tagPosBignum)
-	abs := n
-	if n.Sign() < 0 {
-		major = cborhead.NegInt
-		tag = tagNegBignum
-		abs = new(big.Int).Not(n)
-	}
-	if abs.IsUint64() {
-		return cborhead.Append(dst, major, abs.Uint64())
-	}
-	return appendCBORContent(cborhead.Append(dst, cborhead.Tag, tag), cborhead.Bytes, abs.Bytes())
 }
 
 // appendCBORTime appends t with tag 0. Years of more than four digits are rejected because RFC 3339

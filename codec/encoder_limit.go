@@ -83,7 +83,7 @@ type reference struct {
 }
 
 func (m *repetitionMeter) ofAny(x any, depthLeft int) float64 {
-	if wrapper, ok := x.(cborext.Verbatim); ok {
+	if wrapper, ok := x.(cborext.StrictText); ok {
 		x = wrapper.Value
 	}
 	v := reflect.ValueOf(x)

@@ -15,6 +15,7 @@ import (
 	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/jsontext"
 	"github.com/mpreg/mpreg/internal/marshaler"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // In an exact [generated.Form], a value arrives unchanged or fails to encode. It must also mean what it does in the public form,
@@ -25,7 +26,7 @@ import (
 //     two marks.
 //   - A zero value that its own methods cannot write or read is null, or "" as a key.
 //
-// CBOR has no marks, so the sender of a value that needs one switches to JSON.
+// In CBOR, a part that needs a mark is embedded as JSON text.
 
 var rawMessageType = reflect.TypeFor[json.RawMessage]()
 
@@ -34,12 +35,25 @@ func (e encoder) keptPointer(dst []byte, s *source, v reflect.Value, depthLeft i
 	out, err := e.value(dst, s, v, depthLeft, keepKind)
 	switch written := out[min(len(dst), len(out)):]; {
 	case err != nil:
-	case e.inCBOR && len(written) == 1 && isCBORNull(written[0]):
-		return dst, marshaler.ErrNeedsJSON
-	case !e.inCBOR && string(bytes.TrimSpace(written)) == "null":
+	case e.inCBOR:
+		if null, isNull := nullText(written); isNull {
+			return cborext.AppendJSONText(out[:len(dst)], slices.Concat([]byte(jsontext.Mark), null)), nil
+		}
+	case string(bytes.TrimSpace(written)) == "null":
 		return slices.Insert(out, len(dst), []byte(jsontext.Mark)...), nil
 	}
 	return out, err
+}
+
+// nullText reports whether the CBOR item at the start of data is null, and returns that in JSON, with its marks.
+func nullText(data []byte) (text []byte, isNull bool) {
+	if len(data) == 1 && isCBORNull(data[0]) {
+		return null, true
+	}
+	if kind, start := cborext.KindOf(data); kind == cborext.KindJSON {
+		text, _, _ = cborext.ReadJSONText(data[start:], 0)
+	}
+	return text, string(bytes.TrimSpace(text)) == "null"
 }
 
 // rawMessage appends the bytes of a json.RawMessage.
@@ -48,7 +62,11 @@ func (e encoder) rawMessage(dst, text []byte, depthLeft int) ([]byte, error) {
 	case text == nil:
 		return e.null(dst), nil
 	case e.inCBOR:
-		return dst, marshaler.ErrNeedsJSON
+		marked, err := jsonEncoder.rawMessage(nil, text, depthLeft)
+		if err != nil {
+			return dst, err
+		}
+		return appendVerbatim(dst, marked, depthLeft)
 	case len(text) == 0:
 		return append(dst, jsontext.Mark+"null"+jsontext.Mark...), nil
 	case jsontext.HasMarks(text):

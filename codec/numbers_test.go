@@ -372,13 +372,16 @@ func TestExactNumbers(t *testing.T) {
 		"0.1" + strings.Repeat("0", 2000) + "1",
 	} {
 		for _, x := range []any{
-			price(text), json.Number(text), json.RawMessage(text), codec.Raw(codec.JSON{}, []byte(text)),
+			price(text), json.Number(text), json.RawMessage(text),
 			[]any{price(text)}, map[string]price{"x": price(text)}, struct{ P price }{price(text)},
 		} {
-			v, err := codec.Encode(codec.CBOR{}, x)
-			if !errors.Is(err, codec.ErrInexact) || !strings.Contains(err.Error(), text[:9]) {
-				t.Errorf("%T of %.30s: got %s, %v", x, text, v, err)
+			got, err := encode(t, codec.CBOR{}, x).In(codec.JSON{})
+			if want := encode(t, codec.JSON{}, x); err != nil || string(got.Bytes()) != string(want.Bytes()) {
+				t.Errorf("%T: got %s and error %v, want %s", x, got, err, want)
 			}
+		}
+		if v, err := codec.Raw(codec.JSON{}, []byte(text)).In(codec.CBOR{}); !errors.Is(err, codec.ErrInexact) || !strings.Contains(err.Error(), text[:9]) {
+			t.Errorf("In of %.30s: got %s and error %v, want ErrInexact", text, v, err)
 		}
 	}
 }

@@ -187,7 +187,12 @@ func TestValuesInTrees(t *testing.T) {
 					[]any{v, map[string]codec.Value{"k": v}},
 					[]codec.Value{v, codec.Raw(outer, encodeTree(t, outer, map[string]codec.Value{"k": v}))},
 				} {
-					if got := encodeTree(t, outer, tree); !bytes.Equal(got, plain.Bytes()) {
+					got := encodeTree(t, outer, tree)
+					if inner == (codec.JSON{}) && outer == (codec.CBOR{}) { // its keys keep their order, so sort them
+						decoded, _ := codec.Raw(outer, got).Any()
+						got = encodeTree(t, outer, decoded)
+					}
+					if !bytes.Equal(got, plain.Bytes()) {
 						t.Fatalf("%s in %s: %x, want %x", inner.Name(), outer.Name(), got, plain.Bytes())
 					}
 				}

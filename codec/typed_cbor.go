@@ -32,6 +32,9 @@ func (d *typedCBORDecoder) value(t *target, i, depthLeft int, v reflect.Value) i
 			return i + 1
 		}
 		if t.typedForm == formPointer {
+			if _, mayHaveMarks := nullText(d.data[min(i, len(d.data)):]); mayHaveMarks {
+				return declined
+			}
 			if v.IsNil() {
 				v.Set(reflect.New(t.elem.typ))
 			}

@@ -191,11 +191,8 @@ func (p *cborParser) tagged(i int, tag uint64, next int) (any, int) {
 	if messageKind(p.data, i) != cborext.NoMessage {
 		return p.message(i)
 	}
-	if next < len(p.data) && cborhead.Major(p.data[next]) == cborhead.Tag { // only the innermost tag can be an extension
-		return p.value(next)
-	}
 	x, err := readExtension(p.data, i)
-	if x.kind == cborext.Other {
+	if err == nil && x.kind == cborext.Other {
 		return p.value(next)
 	}
 	var tree any

@@ -39,7 +39,7 @@ func planFor[T any]() *changes.Plan { return changes.PlanFor(reflect.TypeFor[T](
 // arriving returns what a receiver gets of v.
 func arriving[T any](t *testing.T, v T) (received T) {
 	t.Helper()
-	encoded, err := outgoing.Encode(codec.CBOR{}, new(generated.In).Of(form, reflect.ValueOf(&v).Elem()), outgoing.Final)
+	encoded, err := outgoing.Encode(codec.CBOR{}, new(generated.In).Of(form, reflect.ValueOf(&v).Elem()))
 	if err == nil {
 		err = wire.InForm(encoded, form).Decode(&received)
 	}

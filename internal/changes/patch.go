@@ -74,7 +74,7 @@ func (d *differ) patchValue(p *Plan, v reflect.Value) {
 		d.failed = true
 	default:
 		var err error
-		d.patch, err = codec.JSON{}.Append(d.patch, cborext.Verbatim{Value: new(generated.In).Of(p.encoding, v)}) // which rejects invalid UTF-8
+		d.patch, err = codec.JSON{}.Append(d.patch, cborext.StrictText{Value: new(generated.In).Of(p.encoding, v)})
 		hasEscapes := slices.Contains(d.patch[start:], '\\')
 		d.failed = d.failed || err != nil || len(d.patch)-start > maxPatchValue || hasEscapes
 	}

@@ -148,7 +148,7 @@ func queryValue(text string, wantsString bool) (v codec.Value, err error) {
 		err = codec.JSON{}.Decode(data, &v)
 		return v, err
 	}
-	v, err = outgoing.Encode(codec.JSON{}, text, outgoing.Final)
+	v, err = outgoing.Encode(codec.JSON{}, text)
 	return v, err
 }
 

@@ -8,7 +8,6 @@ package marshaler
 import (
 	"encoding"
 	"encoding/json"
-	"errors"
 	"reflect"
 
 	"github.com/fxamacker/cbor/v2"
@@ -50,10 +49,6 @@ type Methods struct {
 	// them only for a struct that has no other encoding.
 	MarshalsBinary, UnmarshalsBinary bool
 }
-
-// ErrNeedsJSON is the error for a value that loses data in CBOR, but not in JSON. A sender that gets it
-// uses JSON for that value.
-var ErrNeedsJSON = errors.New("give the embedded field a name, or use JSON")
 
 var cache typemap.Map[Methods]
 

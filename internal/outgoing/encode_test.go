@@ -1,6 +1,7 @@
 package outgoing_test
 
 import (
+	"encoding/json"
 	"math"
 	"testing"
 
@@ -16,10 +17,10 @@ func (s sealed) MarshalCBOR() ([]byte, error) { return codec.CBOR{}.Append(nil, 
 // A value that only CBOR can encode is rejected in JSON, where it would arrive empty.
 func TestEncodeArgumentWithCustomMarshaler(t *testing.T) {
 	for _, arg := range []any{sealed{"x"}, &sealed{"x"}, []sealed{{"x"}}} {
-		if v, err := outgoing.Encode(codec.CBOR{}, arg, outgoing.Final); err != nil {
+		if v, err := outgoing.Encode(codec.CBOR{}, arg); err != nil {
 			t.Errorf("%T in CBOR: %v, %v", arg, v, err)
 		}
-		if v, err := outgoing.Encode(codec.JSON{}, arg, outgoing.Final); err == nil {
+		if v, err := outgoing.Encode(codec.JSON{}, arg); err == nil {
 			t.Errorf("%T in JSON: %v", arg, v)
 		}
 	}
@@ -49,8 +50,7 @@ func TestEncoderChecksEachValueOfASeries(t *testing.T) {
 		{reading{Other: hidden{1}}, rejected, rejected, "tagged"},
 		{nil, "json", "cbor", "tagged"},
 		{reading{Name: "b"}, "json", "cbor", "tagged"},
-		{fixedPoint(155), "json", "cbor", "tagged"},
-		{fixedPoint(150), "json", "json", "tagged"},
+		{json.RawMessage("1.50"), "json", "cbor", "tagged"},
 		{"text", "json", "cbor", "tagged"},
 		{hidden{1}, rejected, rejected, "tagged"},
 	}
@@ -58,7 +58,7 @@ func TestEncoderChecksEachValueOfASeries(t *testing.T) {
 		var encoder outgoing.Encoder
 		for i, item := range series {
 			want := []string{item.inJSON, item.inCBOR, item.inCustom}[column]
-			_, v, err := encoder.Append(nil, c, item.value, outgoing.Final)
+			_, v, err := encoder.Append(nil, c, item.value)
 			got := v.Codec().Name()
 			if err != nil {
 				got = rejected

@@ -29,7 +29,7 @@ func checkLoss(v codec.Value, x part) error {
 	path, found := x.find(mayBeLost, func(p part) step {
 		visited = p.value.Type()
 		switch {
-		case p.traits.Own.Has(traits.Error), inCBOR && hasMarshalCBOR(p):
+		case p.traits.Own.Has(traits.Error), inCBOR && p.traits.Own.Has(traits.CBORForm) && marshaler.Of(visited).EncodeCBOR == marshaler.CBOR:
 			return skip
 		case !p.traits.Own.Has(traits.Fieldless):
 			return descend

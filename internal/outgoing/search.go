@@ -15,12 +15,8 @@ type part struct {
 	traits *traits.Type
 	depth  int
 
-	inField   bool // The part is, or is within, a field of a struct.
-	omitsZero bool // The part is a field that is not sent if it is zero.
+	inField bool // The part is, or is within, a field of a struct.
 }
-
-// partOf returns v as the part at which a search starts.
-func partOf(v reflect.Value) part { return part{value: v, traits: traits.Of(v.Type())} }
 
 // A step tells a search how to go on after it has visited a part.
 type step uint8
@@ -50,31 +46,31 @@ func (p part) find(wanted traits.Set, visit func(part) step) (path string, found
 	if next := visit(p); next != descend {
 		return "", next == stop
 	}
-	findIn := func(inner reflect.Value, t *traits.Type, omitsZero bool) (string, bool) {
-		return part{inner, t, p.depth + 1, p.inField || v.Kind() == reflect.Struct, omitsZero}.find(wanted, visit)
+	findIn := func(inner reflect.Value, t *traits.Type) (string, bool) {
+		return part{inner, t, p.depth + 1, p.inField || v.Kind() == reflect.Struct}.find(wanted, visit)
 	}
 	switch elem := p.traits.Elem; {
 	case v.Kind() == reflect.Interface && !v.IsNil():
-		return findIn(v.Elem(), traits.Of(v.Elem().Type()), false)
+		return findIn(v.Elem(), traits.Of(v.Elem().Type()))
 	case v.Kind() == reflect.Struct:
 		for _, f := range p.traits.Fields {
 			field, _ := v.FieldByIndexErr(f.Index) // invalid behind a nil embedded pointer
-			if path, found := findIn(field, f.Traits, f.OmitsZero); found {
+			if path, found := findIn(field, f.Traits); found {
 				return "." + f.Name + path, true
 			}
 		}
 	case elem == nil:
 	case v.Kind() == reflect.Pointer:
-		return findIn(v.Elem(), elem, false)
+		return findIn(v.Elem(), elem)
 	case v.Kind() == reflect.Map:
 		for entries := v.MapRange(); entries.Next(); {
-			if path, found := findIn(entries.Value(), elem, false); found {
+			if path, found := findIn(entries.Value(), elem); found {
 				return fmt.Sprintf("[%v]%s", entries.Key(), path), true
 			}
 		}
 	default:
 		for i := range v.Len() {
-			if path, found := findIn(v.Index(i), elem, false); found {
+			if path, found := findIn(v.Index(i), elem); found {
 				return "[" + strconv.Itoa(i) + "]" + path, true
 			}
 		}

@@ -27,15 +27,12 @@ func TestInvalidTextIsRejectedBesideAnyValue(t *testing.T) {
 		"a text method":  latin1Name{},
 		"a quoted field": quoted{latin1},
 	}
-	// CBOR rejects some of these before it reaches the text.
-	neighbors := []any{1, rawText("1.50"), rawText("1.123456789012345678"), rawText("1e999"), math.NaN(), make([]byte, 1<<12)}
+	neighbors := []any{1, json.RawMessage("1.50"), json.RawMessage("1.123456789012345678"), json.RawMessage("1e999"), math.NaN(), make([]byte, 1<<12)}
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}, wire.Packed} {
 		for name, text := range invalid {
 			for i, neighbor := range neighbors {
-				for _, use := range []outgoing.Use{outgoing.Final, outgoing.Literal, outgoing.Template} {
-					if v, err := outgoing.Encode(c, []any{neighbor, text}, use); err == nil {
-						t.Errorf("%s beside neighbor %d, in %s, use %d: got %s, want an error", name, i, c.Name(), use, v)
-					}
+				if v, err := outgoing.Encode(c, []any{neighbor, text}); err == nil {
+					t.Errorf("%s beside neighbor %d, in %s: got %s, want an error", name, i, c.Name(), v)
 				}
 			}
 		}
@@ -43,7 +40,7 @@ func TestInvalidTextIsRejectedBesideAnyValue(t *testing.T) {
 }
 
 func TestErrorOfInvalidTextHasItsPath(t *testing.T) {
-	_, err := outgoing.Encode(codec.JSON{}, []any{rawText("1.123456789012345678"), latin1}, outgoing.Final)
+	_, err := outgoing.Encode(codec.JSON{}, []any{json.RawMessage("1.123456789012345678"), latin1})
 	if want := "at /1: string is not valid UTF-8"; err == nil || !strings.HasPrefix(err.Error(), want) {
 		t.Errorf("got the error %v, want one that begins with %q", err, want)
 	}
@@ -53,7 +50,7 @@ func TestReplacementCharacterOfTheSenderIsAccepted(t *testing.T) {
 	const escaped = `"\ufffd"`
 	for _, x := range []any{"\ufffd", escaped, json.RawMessage(escaped), []any{codec.Raw(codec.JSON{}, []byte(escaped))}} {
 		want, _ := codec.Encode(codec.JSON{}, x)
-		if got, err := outgoing.Encode(codec.JSON{}, x, outgoing.Final); err != nil || got.String() != want.String() {
+		if got, err := outgoing.Encode(codec.JSON{}, x); err != nil || got.String() != want.String() {
 			t.Errorf("%T: got %s and error %v, want %s", x, got, err, want)
 		}
 	}

@@ -1,12 +1,8 @@
 package plan
 
 import (
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire"
@@ -14,9 +10,7 @@ import (
 
 // A result takes the codec of the argument or list that it is placed in, and JSON would turn its bytes into
 // text and its arrays into lists. For a caller that takes CBOR values as they are, the container is promoted
-// to CBOR instead. It stays JSON if that fails, as it does for a number that only JSON holds exactly.
-//
-// A result with marks goes the other way: only JSON can hold them, so its container is demoted to that.
+// to CBOR instead. It stays JSON if that fails, as it does for a repeated key.
 
 // KeepCBOR turns on promotion.
 func (p *Plan) KeepCBOR() { p.keepCBOR = true }
@@ -24,10 +18,8 @@ func (p *Plan) KeepCBOR() { p.keepCBOR = true }
 // EncodeList encodes the results of a fan-out as a list, in c unless it is promoted. It may modify values. It
 // fails with [wire.ErrTooLarge] if converting them to JSON would exceed limit bytes.
 func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec.Value, error) {
-	if CanSplice(c) && slices.ContainsFunc(values, wire.HasMarks) {
-		c = codec.JSON{}
-	} else if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
-		if v, ok := wire.PromoteWhole(values); ok {
+	if p.keepCBOR && isJSON(c) && slices.ContainsFunc(values, isCBOR) {
+		if v, err := codec.Encode(codec.CBOR{}, values); err == nil {
 			return v, nil
 		}
 	}
@@ -40,7 +32,7 @@ func (p *Plan) EncodeList(c codec.Codec, values []codec.Value, limit int) (codec
 		}
 		limit -= len(values[i].Bytes())
 	}
-	return wire.Verbatim(c, values)
+	return codec.Encode(c, values)
 }
 
 func isJSON(c codec.Codec) bool { return c.Name() == codec.JSON{}.Name() }
@@ -56,8 +48,7 @@ func (o *Override) hasCBOR() bool {
 // for that.
 func (s *splicer) promote(v codec.Value, bindings []Binding, parts []Part, overrides []*Override) (codec.Value, []Binding, bool) {
 	if !s.keepCBOR || bindings[0].Whole() || !isJSON(v.Codec()) ||
-		!slices.ContainsFunc(parts, func(p Part) bool { return isCBOR(p.Value) }) && !slices.ContainsFunc(overrides, (*Override).hasCBOR) ||
-		wire.HasMarks(v) {
+		!slices.ContainsFunc(parts, func(p Part) bool { return isCBOR(p.Value) }) && !slices.ContainsFunc(overrides, (*Override).hasCBOR) {
 		return v, nil, false
 	}
 	spans, moved := make([]codec.Span, len(bindings)), slices.Clone(bindings)
@@ -69,38 +60,4 @@ func (s *splicer) promote(v codec.Value, bindings []Binding, parts []Part, overr
 		moved[n].Span = spans[n]
 	}
 	return promoted, moved, ok
-}
-
-// demotes reports whether a part must stay in JSON, although its container has the codec c.
-func (p Part) demotes(c codec.Codec) bool {
-	return p.OK && wire.IsCBORBased(c) && wire.HasMarks(p.Value)
-}
-
-// substituteInJSON is like substitute for an argument that its parts demote. A conversion moves all spans, so unguessable
-// strings keep the places of those parts.
-func (s *splicer) substituteInJSON(v codec.Value, bindings []Binding, parts []Part) (codec.Value, error) {
-	var replacements []string
-	prefix := rand.Text()
-	for n := range parts {
-		if part := &parts[n]; part.demotes(v.Codec()) {
-			if s.remaining -= len(part.Value.Bytes()); s.remaining < 0 {
-				return v, s.tooLargeError(true)
-			}
-			place := prefix + strconv.Itoa(n)
-			replacements = append(replacements, strconv.Quote(place), string(part.Value.Bytes()))
-			part.Value, _ = codec.Encode(codec.CBOR{}, place) // cannot fail
-		}
-	}
-	v, err := s.substitute(v, bindings, parts)
-	if err != nil {
-		return v, err
-	}
-	s.remaining += len(v.Bytes())
-	if v, err = wire.Convert(v, codec.JSON{}, s.remaining); errors.Is(err, wire.ErrTooLarge) {
-		return v, s.tooLargeError(true)
-	} else if err != nil {
-		return v, s.conversionError(&bindings[0], codec.JSON{}, err)
-	}
-	s.remaining -= len(v.Bytes())
-	return codec.Raw(codec.JSON{}, []byte(strings.NewReplacer(replacements...).Replace(string(v.Bytes())))), nil
 }

@@ -111,9 +111,6 @@ func (s *splicer) substitute(v codec.Value, bindings []Binding, parts []Part) (c
 	if !slices.ContainsFunc(parts, func(p Part) bool { return p.OK }) {
 		return v, nil
 	}
-	if slices.ContainsFunc(parts, func(p Part) bool { return p.demotes(v.Codec()) }) {
-		return s.substituteInJSON(v, bindings, parts)
-	}
 	size, err := s.convert(v, bindings, parts)
 	if err != nil {
 		return codec.Value{}, err
@@ -158,7 +155,7 @@ func (s *splicer) appendSplices(splices []wire.Splice, v codec.Value, bindings [
 	return splices, nil
 }
 
-// convert converts the parts other than leases to the codec of v, unless they demote it. It returns
+// convert converts the parts other than leases to the codec of v. It returns
 // the size of v after substitution and charges it against the limit.
 func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int, error) {
 	size := len(v.Bytes())
@@ -169,7 +166,7 @@ func (s *splicer) convert(v codec.Value, bindings []Binding, parts []Part) (int,
 	}
 	literalFits := size <= s.max
 	for n := range bindings {
-		if !parts[n].OK || s.leases && parts[n].leased() || parts[n].demotes(v.Codec()) {
+		if !parts[n].OK || s.leases && parts[n].leased() {
 			continue
 		}
 		c, err := wire.Convert(parts[n].Value, v.Codec(), s.remaining-size)

@@ -14,7 +14,6 @@ import (
 	"github.com/mpreg/mpreg/internal/generated"
 	"github.com/mpreg/mpreg/internal/outgoing"
 	"github.com/mpreg/mpreg/internal/plan"
-	"github.com/mpreg/mpreg/internal/traits"
 	"github.com/mpreg/mpreg/internal/wire"
 )
 
@@ -28,36 +27,6 @@ func Pointer(cmd *wire.Command, place string) string {
 		return plan.FormatPointer("kwargs", place)
 	}
 	return plan.FormatPointer("args", strconv.Itoa(len(cmd.Args)-1), place)
-}
-
-// FitsJSON reports whether a result that is put at a JSON pointer within the argument x arrives unchanged if x is sent
-// in JSON instead of CBOR. It judges the result by the type of the field or element that it replaces.
-func FitsJSON(x any, pointer string) bool {
-	path, err := plan.ParsePointer(pointer)
-	if err != nil {
-		return false
-	}
-	v := reflect.ValueOf(x)
-	for i, key := range path {
-		v = indirect(v)
-		if !v.IsValid() || !hasKeyInJSON(v.Type(), key) {
-			return false
-		}
-		if v.Kind() == reflect.Map && i == len(path)-1 { // Put may add the entry
-			return outgoing.FitsJSON(v.Type().Elem())
-		}
-		v = partOf(v, key, nil)
-	}
-	return v.IsValid() && outgoing.FitsJSON(v.Type())
-}
-
-// hasKeyInJSON reports false if key may exist only in the CBOR form of type t.
-func hasKeyInJSON(t reflect.Type, key string) bool {
-	own := traits.Of(t).Own
-	if own.Has(traits.CBORForm) {
-		return false
-	}
-	return !own.Has(traits.CBORTags) || slices.ContainsFunc(codec.Fields(t), func(f codec.Field) bool { return f.Key == key })
 }
 
 // Reserve makes sure that out has a value to replace at the JSON pointer place. args and kwargs are its arguments
@@ -99,7 +68,7 @@ func withPlace(v codec.Value, x any, path []string, form *generated.Form) (_ cod
 		return v, nil
 	}
 	if !wire.IsBuiltin(v.Codec()) { // it cannot be searched
-		if v, err = outgoing.Encode(codec.CBOR{}, (&generated.In{Loose: true}).Of(form, reflect.ValueOf(x)), outgoing.Template); err != nil {
+		if v, err = outgoing.Encode(codec.CBOR{}, (&generated.In{Loose: true}).Of(form, reflect.ValueOf(x))); err != nil {
 			return v, fmt.Errorf("an argument that contains a reference is encoded as CBOR: %w", err)
 		}
 	}

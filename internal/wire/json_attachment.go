@@ -67,10 +67,12 @@ func (a *attacher) appendValue(dst []byte, v codec.Value, at position, limit int
 	if err := checkCBOR(v.Bytes()); err != nil { // values in frames arrive unchecked
 		return dst, err
 	}
-	data := v.Bytes()
-	size := cborext.UnmarkedSize(data)
-	if hasMarks := size != len(data); hasMarks {
-		data = cborext.JSONNumbersAsFloats(data)
+	data, size := v.Bytes(), len(v.Bytes())
+	if cborext.HasTags(data) {
+		var err error
+		if data, err = cborext.ForSDK(data, codec.CBOR{}); err != nil {
+			return dst, err
+		}
 		size = cborext.UnmarkedSize(data)
 	}
 	a.list = append(a.list, attachment{at.pointer(), data, size})

@@ -3,7 +3,6 @@ package wire
 import (
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/generated"
-	"github.com/mpreg/mpreg/internal/jsontext"
 )
 
 // InForm returns v so that its decode methods apply the form f. If that is nil, v stays as it is.
@@ -23,12 +22,6 @@ func InForm(v codec.Value, f *generated.Form) codec.Value {
 
 // WithoutForm undoes [InForm], for a value that is passed on. A receiver in this process then decodes it as any other would.
 func WithoutForm(v codec.Value) codec.Value { return codec.Raw(v.Codec(), v.Bytes()) }
-
-// HasMarks reports whether v is JSON with a [jsontext.Mark], which other codecs cannot hold.
-func HasMarks(v codec.Value) bool {
-	_, isJSON := v.Codec().(codec.JSON)
-	return isJSON && jsontext.HasMarks(v.Bytes())
-}
 
 // isCustom reports whether the application has supplied c.
 func isCustom(c codec.Codec) bool { return !IsBuiltin(c) && c != Packed }

@@ -15,7 +15,7 @@ func PlainValue(v codec.Value) (codec.Value, error) {
 	if !isCBOR(v) {
 		return v, nil
 	}
-	data, err := cborext.Plain(v.Bytes())
+	data, err := cborext.Plain(v.Bytes(), codec.CBOR{})
 	if err != nil {
 		return v, rpcerr.New(rpcerr.Internal, rpcerr.ExecutedYes, "cannot convert a value to plain CBOR: %v", err)
 	}

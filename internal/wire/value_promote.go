@@ -5,7 +5,6 @@ import (
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/jsontext"
-	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // Promote converts the JSON value v to CBOR, and updates spans, the ordered positions of values within it.
@@ -74,14 +73,7 @@ func (p *promoter) value(i, left int) int {
 
 // append converts a whole JSON value, and reports whether it could.
 func (p *promoter) append(text []byte) bool {
-	v, ok := PromoteWhole(codec.Raw(codec.JSON{}, text))
-	p.out = append(p.out, v.Bytes()...)
-	return ok
-}
-
-// PromoteWhole returns the verbatim form of x in CBOR. It reports false if x has JSON with a number that a float64 would
-// round. The verbatim form could hold that number, but workers get it as a float.
-func PromoteWhole(x any) (codec.Value, bool) {
-	v, err := codec.Encode(codec.CBOR{}, cborext.Verbatim{Value: x, FitFloats: true})
-	return v, err == nil
+	var err error
+	p.out, err = codec.CBOR{}.Append(p.out, codec.Raw(codec.JSON{}, text))
+	return err == nil
 }

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/fxamacker/cbor/v2"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/testkit"
@@ -99,7 +101,26 @@ func checkPair(pair specimen.Pair, got mpreg.Value, err error) error {
 	return nil
 }
 
-// A literal that needs JSON must not turn the bytes that a node inserts beside it into text.
+// A value may have a CBOR tag of its own, which an any cannot hold.
+func TestReferenceBesideAnUnknownTag(t *testing.T) {
+	type parcel struct {
+		Label cbor.Tag
+		Count any
+	}
+	synctest.Test(t, func(t *testing.T) {
+		node := mpregtest.NewCluster(t, 1).Node(0)
+		node.Server().MustRegister("show", func(p parcel) string { return fmt.Sprint(p) })
+		r := mpreg.NewRequest()
+		shown := r.Add("show", parcel{cbor.Tag{Number: 999, Content: "x"}, r.Add("echo", 3)})
+		response, err := node.Client(mpreg.WithCodec(codec.CBOR{})).Do(t.Context(), r)
+		testkit.Must(t, err)
+		if got, err := mpreg.Get[string](response, shown); got != "{{999 x} 3}" {
+			t.Errorf("got %q and error %v, want {{999 x} 3}", got, err)
+		}
+	})
+}
+
+// A decimal in a literal must not turn the bytes that a node inserts beside it into text.
 func TestInsertedResultDoesNotDependOnALiteral(t *testing.T) {
 	type invoice struct {
 		Total specimen.Verbatim

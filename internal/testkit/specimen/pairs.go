@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
@@ -62,9 +63,9 @@ var (
 	price      = Half{"12.50", Verbatim("12.50")}
 	bytesInAny = Half{"bytes-in-any", map[string]any{"scan": []byte("pdf")}}
 
-	// halves has a value for each reason to prefer a codec, and similar ones that prefer none.
+	// halves has values that one codec has no simple form for, and similar ones that both have.
 	halves = []Half{
-		// These prefer JSON.
+		// Plain CBOR would change these.
 		price,
 		{"ordered-map", []Verbatim{`{"b":1,"a":2}`}},
 		{"long-decimal", Verbatim("12345678901234567.89")},
@@ -89,8 +90,25 @@ var (
 	}
 )
 
+// Handwritten returns the values that [Pairs] combines with each other, and more with an unusual spelling.
+func Handwritten() []Half {
+	type withCost struct {
+		Quantity json.Number
+		Cost     json.Number `cbor:"-"`
+	}
+	return append(slices.Clone(halves), []Half{
+		{"exponent", Verbatim("1.5E+3")},
+		{"minus-0", Verbatim("-0.00")},
+		{"escapes", Verbatim(`["\u003c","\u00e9","\/"]`)},
+		{"repeated-key", json.RawMessage(`{"b":1,"a":1.50,"b":2}`)},
+		{"decimal-in-any", map[string]any{"price": json.Number("19.90")}},
+		{"json-only-field", withCost{"3", "2.50"}},
+		{"whole-float", struct{ Ratio float64 }{1}},
+	}...)
+}
+
 // Pairs returns all pairs of some handwritten values. It also pairs each generated specimen that both codecs carry with
-// a value that needs JSON, and with one that needs CBOR.
+// a decimal, and with bytes in an any.
 func Pairs(seed uint64) (handwritten, generated []Pair) {
 	for i, a := range halves {
 		for _, b := range halves[i:] {

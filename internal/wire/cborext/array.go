@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/mpreg/mpreg/internal/bulk"
 	"github.com/mpreg/mpreg/internal/cborhead"
@@ -31,13 +32,12 @@ const (
 const (
 	tagUint8   = 64
 	tagClamped = 68 // uint8 too
-	tagUnused  = 76
 	tagFloat32 = 85 // little-endian
 	tagFloat64 = 86
 )
 
 // An Array is a typed array or a multi-dimensional one, in row-major order. It aliases the data that it
-// was read from.
+// was read from, unless that was in column-major order.
 type Array struct {
 	shape   []uint64 // empty for a single element
 	tag     uint64   // of the typed array; 0 if the elements are ordinary items
@@ -50,7 +50,7 @@ type Array struct {
 // ReadArray reads the array at the start of data, and also returns the size of the item.
 func ReadArray(data []byte) (a Array, size int, err error) {
 	_, tag, i := cborhead.Read(data, 0)
-	if tag != tagShaped {
+	if tag != tagShaped && tag != tagByColumns {
 		count, end, err := a.readElements(data, 0)
 		a.shape = []uint64{count}
 		a.size = end
@@ -71,8 +71,28 @@ func ReadArray(data []byte) (a Array, size int, err error) {
 	if err == nil && count != product(a.shape) {
 		err = fmt.Errorf("an array (tag 40) of shape %v cannot have %d elements", a.shape, count)
 	}
+	if err == nil && tag == tagByColumns {
+		a.transpose()
+	}
 	a.size = end
 	return a, end, err
+}
+
+// transpose copies elements that are in column-major order into row-major order.
+func (a *Array) transpose() {
+	a.Index()
+	flat := *a
+	flat.shape = []uint64{product(a.shape)}
+	a.data, a.offsets = bulk.Grow(nil, len(a.data)), nil
+	for position := range flat.shape[0] {
+		from := uint64(0)
+		for _, length := range slices.Backward(a.shape) {
+			from = from*length + position%length
+			position /= length
+		}
+		element, _ := flat.At(int(from))
+		a.data = append(a.data, element.elements()...)
+	}
 }
 
 // product multiplies lengths. It saturates instead of overflowing.
@@ -102,7 +122,7 @@ func (a *Array) readElements(data []byte, i int) (count uint64, end int, err err
 		a.width *= 2
 	}
 	switch {
-	case a.width > 8 || n == tagUnused:
+	case a.width > 8:
 		return 0, 0, fmt.Errorf("typed arrays with tag %d are not supported", n)
 	case len(a.data)%a.width != 0:
 		return 0, 0, fmt.Errorf("a typed array (tag %d) of %d bytes does not hold whole elements of %d", n, len(a.data), a.width)
@@ -147,7 +167,7 @@ func (a Array) Shape() []uint64 { return a.shape }
 
 // skipScalar returns the index after the item at i, or -1 if it is malformed, a container or not plain.
 func skipScalar(data []byte, i int) int {
-	if kind, _ := KindOf(data[i:]); kind != Other {
+	if kind, _ := KindOf(data[i:]); kind != Other || CheckTags(data[i:]) != nil {
 		return -1
 	}
 	major, n, i := cborhead.Read(data, i)

@@ -65,17 +65,6 @@ func HasMessages(data []byte) bool {
 	return bytes.Contains(data, []byte(messagePrefix)) && NextMessage(data, 0) >= 0
 }
 
-// StripMessageTags returns a copy of data without these tags.
-func StripMessageTags(data []byte) []byte {
-	var out []byte
-	copied := 0
-	for i := NextMessage(data, 0); i >= 0; i = NextMessage(data, copied) {
-		out = append(out, data[copied:i]...)
-		copied = i + messageTagSize
-	}
-	return append(out, data[copied:]...)
-}
-
 // AppendTag appends the head of the tag.
 func (k MessageKind) AppendTag(dst []byte) []byte {
 	return append(append(dst, messagePrefix...), byte(k))

@@ -1,6 +1,8 @@
 package cborext
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -32,14 +34,14 @@ const (
 	maxLeadingZerosOfJSON = 38
 )
 
-var errDecimal = errors.New("a decimal fraction (tag 4) must be a 32-bit exponent and an integer mantissa")
+var errDecimal = errors.New("a decimal fraction or bigfloat (tags 4 and 5) must be a 32-bit exponent and an integer mantissa")
 
-// ReadDecimal returns the decimal fraction at the start of data as a JSON number, and the size of the item.
+// ReadDecimal returns the decimal fraction or bigfloat at the start of data as a JSON number, and the size of the item.
 // The number is exact and keeps its trailing zeros.
 func ReadDecimal(data []byte) (text string, size int, err error) {
-	_, _, i := cborhead.Read(data, 0)
-	_, count, i := cborhead.Read(data, i)
-	major, n, i := cborhead.Read(data, i)
+	_, tag, i := cborhead.Read(data, 0)
+	_, count, exponentAt := cborhead.Read(data, i)
+	major, n, i := cborhead.Read(data, exponentAt)
 	text, size = readInteger(data, i)
 	if size < 0 || count != 2 || major > cborhead.NegInt || n > math.MaxInt32 {
 		return "", 0, errDecimal
@@ -48,13 +50,20 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	if major == cborhead.NegInt {
 		exponent = ^exponent
 	}
+	if tag == tagBigfloat {
+		text, err = bigfloatText(text, int(exponent))
+		return text, size, err
+	}
 	digits := strings.TrimPrefix(text, "-")
 	sign := text[:len(text)-len(digits)]
 	maxZeros := int64(maxLeadingZeros)
-	if isJSONNumber(data) {
+	isJSONNumber := bytes.HasPrefix(data, []byte(jsonNumberHead))
+	if isJSONNumber {
 		maxZeros = maxLeadingZerosOfJSON
 	}
 	switch whole := int64(len(digits)) + exponent; {
+	case isJSONNumber && i-exponentAt == 1+scientificWidth:
+		return sign + scientific(digits, exponent), size, nil
 	case exponent == 0:
 		return text, size, nil
 	case exponent > 0 || whole < -maxZeros:
@@ -64,6 +73,22 @@ func ReadDecimal(data []byte) (text string, size int, err error) {
 	default:
 		return sign + "0." + strings.Repeat("0", int(-whole)) + digits, size, nil
 	}
+}
+
+// bigfloatText returns mantissa × 2^exponent as a JSON number. It must be a float64, because the digits of 2^exponent
+// could be out of all proportion to the item.
+func bigfloatText(mantissa string, exponent int) (string, error) {
+	n, _ := new(big.Int).SetString(mantissa, 10)
+	x := new(big.Float).SetInt(n)
+	f, accuracy := x.SetMantExp(x, exponent).Float64()
+	if accuracy != big.Exact || math.IsInf(f, 0) || (f == 0) != (n.Sign() == 0) {
+		return "", errors.New("a bigfloat (tag 5) must fit a float64; send a decimal fraction (tag 4) instead")
+	}
+	text := strconv.FormatFloat(f, 'g', -1, 64)
+	if !strings.ContainsAny(text, ".e") {
+		text += ".0"
+	}
+	return text, nil
 }
 
 // readInteger returns the integer or bignum at i as text. next is as for head.
@@ -92,23 +117,32 @@ func readInteger(data []byte, i int) (text string, next int) {
 // appendDecimal appends a result of ReadDecimal as an integer or a float. If a float would print as
 // another number, it appends the text, which a decoder either reads exactly or rejects.
 func appendDecimal(dst []byte, text string) []byte {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return cborhead.AppendInt(dst, n)
-	}
-	if n, ok := new(big.Int).SetString(text, 10); ok {
-		tag := uint64(tagPosBignum)
-		if n.Sign() < 0 {
-			tag = tagNegBignum
-			n.Not(n)
-		}
-		content := n.Bytes()
-		return append(cborhead.Append(cborhead.Append(dst, cborhead.Tag, tag), cborhead.Bytes, uint64(len(content))), content...)
+	if text != "" && !strings.ContainsAny(text, ".e") {
+		return appendInteger(dst, text)
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || significant(text) != significant(strconv.FormatFloat(f, 'e', -1, 64)) {
 		return appendText(dst, text)
 	}
 	return appendFloat(dst, f)
+}
+
+// AppendBig appends n as an integer if it fits, and otherwise as a bignum (RFC 8949, section 3.4.3). Both forms write a
+// negative n as -1-n.
+func AppendBig(dst []byte, n *big.Int) []byte {
+	major, tag := cborhead.Uint, uint64(tagPosBignum)
+	if n.Sign() < 0 {
+		major, tag, n = cborhead.NegInt, tagNegBignum, new(big.Int).Not(n)
+	}
+	if n.IsUint64() {
+		return cborhead.Append(dst, major, n.Uint64())
+	}
+	content := n.Bytes()
+	return append(cborhead.Append(cborhead.Append(dst, cborhead.Tag, tag), cborhead.Bytes, uint64(len(content))), content...)
+}
+
+func appendFloat(dst []byte, f float64) []byte {
+	return binary.BigEndian.AppendUint64(append(dst, cborhead.Float64), math.Float64bits(f))
 }
 
 // significant returns the digits of a number without the zeros around them.
