@@ -1,16 +1,15 @@
 package codec
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"math"
 	"math/big"
 	"reflect"
-	"slices"
 	"strconv"
 
 	"github.com/mpreg/mpreg/internal/jsontext"
+	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
 // parseNumber decodes text, which must be a JSON number. A number with a fraction or
@@ -42,41 +41,10 @@ func parseNumber(text []byte) (any, error) {
 
 // checkExact returns an error if f is not the number that it was parsed from.
 func checkExact(text []byte, f float64) error {
-	if isExact(text, f) {
+	if cborext.IsExact(text, f) {
 		return nil
 	}
 	return fmt.Errorf("number %s would lose precision: %w", excerpt(text), ErrInexact)
-}
-
-// isExact reports whether text is f, written with any number of digits: 0.1 and
-// 0.10000000000000000555 are the same float. Numbers that are nearly 0 may become 0.
-func isExact(text []byte, f float64) bool {
-	const (
-		safeDigits     = 15  // digits that every float64 preserves
-		maxFloatDigits = 767 // digits in the longest exact float64
-		normal         = 0x1p-1022
-	)
-	if len(text) <= safeDigits || math.Abs(f) < normal {
-		return true
-	}
-	digits := significant(text)
-	printsAs := func(precision int) bool {
-		return bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', precision, 64)))
-	}
-	// The shortest text of a power of two is not always the nearest one of its length.
-	if printsAs(-1) {
-		return true
-	}
-	return len(digits) <= maxFloatDigits && printsAs(len(digits)-1)
-}
-
-// significant returns the digits of a number without the zeros around them.
-func significant(text []byte) []byte {
-	if i := bytes.IndexAny(text, "eE"); i >= 0 {
-		text = text[:i]
-	}
-	whole, fraction, _ := bytes.Cut(bytes.TrimPrefix(text, []byte("-")), []byte("."))
-	return bytes.Trim(slices.Concat(whole, fraction), "0")
 }
 
 // excerpt truncates text for error messages.

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -27,6 +29,8 @@ var spellings = []string{
 	`{"b":1,"a":{"x":1,"\u0078":[2.50]},"b":{"c":"long enough to move"},"c":3}`,
 }
 
+var longDigits = regexp.MustCompile(`[0-9.]{16}`)
+
 // checkSpelling sends JSON text beside bytes. A typed receiver must get the text, and the others the value.
 func checkSpelling(t interface{ Errorf(string, ...any) }, text string) {
 	type webhook struct {
@@ -41,11 +45,15 @@ func checkSpelling(t interface{ Errorf(string, ...any) }, text string) {
 	}
 	body, _ := codec.Raw(codec.JSON{}, sent.Body).Any()
 	want := map[string]any{"Body": body, "Scan": sent.Scan}
+	received := [][]byte{v.Bytes()}
 	forSDK, err := cborext.ForSDK(v.Bytes(), codec.CBOR{})
-	if err != nil || cborext.HasTags(forSDK) {
+	if err == nil {
+		received = append(received, forSDK)
+	}
+	if fitsFloats := !longDigits.MatchString(text); fitsFloats && (err != nil || cborext.HasTags(forSDK)) {
 		t.Errorf("%s: an SDK gets %x and error %v, want no tags", text, forSDK, err)
 	}
-	for _, data := range [][]byte{v.Bytes(), forSDK} {
+	for _, data := range received {
 		if got, err := codec.Raw(codec.CBOR{}, data).Any(); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: an any got %v and error %v from %x, want %v", text, got, err, data, want)
 		}
@@ -63,6 +71,29 @@ func TestJSONTextKeepsItsSpellingInCBOR(t *testing.T) {
 	)
 	texts := rapid.StringMatching(scalar + `|\{` + quoted + `:` + scalar + `,` + quoted + `:\[` + scalar + `\]\}`)
 	rapid.Check(t, func(t *rapid.T) { checkSpelling(t, texts.Draw(t, "text")) })
+}
+
+func TestSDKNeverGetsARoundedNumber(t *testing.T) {
+	const long = "1.123456789012345678"
+	got, err := cborext.ForSDK(encode(t, codec.CBOR{}, json.Number(long)).Bytes(), codec.CBOR{})
+	if text := codec.Raw(codec.CBOR{}, got).String(); err != nil || text != long {
+		t.Errorf("got %s and error %v, want %s", text, err, long)
+	}
+	if got, err := cborext.ForSDK(encode(t, codec.CBOR{}, json.Number(long+"E+3")).Bytes(), codec.CBOR{}); !errors.Is(err, codec.ErrInexact) {
+		t.Errorf("embedded text: got %x and error %v, want ErrInexact", got, err)
+	}
+}
+
+func TestSDKGetsOnlyTagsThatItReads(t *testing.T) {
+	for sent, want := range map[string]string{
+		"c5 82 20 03":                           "fb3ff8000000000000",
+		"d90410 82 820203 d840 46 010402050306": "d828 82 820203 d840 46 010203040506",
+		hexPrice:                                hexPrice,
+	} {
+		if got, err := cborext.ForSDK(fromHex(sent).Bytes(), codec.CBOR{}); err != nil || !bytes.Equal(got, fromHex(want).Bytes()) {
+			t.Errorf("%s: got %x and error %v, want %s", sent, got, err, want)
+		}
+	}
 }
 
 // The usual spellings must not need embedded text, which other decoders reject.

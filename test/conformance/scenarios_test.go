@@ -86,6 +86,7 @@ var scenarios = []scenario{
 	{"values/hidden-fields", hiddenFields, "It refuses hidden fields to a caller without its generated code or a node's rights, unless they are granted."},
 	{"values/protobuf", binaryMessages, "Messages in the binary codec arrive, and `Field`, `Each` and `Put` work on them."},
 	{"values/indefinite", indefiniteLengths, "CBOR with indefinite lengths arrives like any other."},
+	{"values/tags", standardTags, "A standard CBOR tag means the same from every sender."},
 	{"values/misplaced-option", misplacedOption, "A call option among the arguments is `invalid_argument`, not executed."},
 	{"values/stored", storedValue, "A `Value` that a function stores survives later requests."},
 
@@ -354,9 +355,9 @@ var exclusions = []exclusion{
 		[]string{"client-for"}, "The application's server reads the items.",
 	},
 	{
-		[]string{"values/indefinite"},
+		[]string{"values/indefinite", "values/tags"},
 		[]string{"go-json", "go-cbor", "in-process", "client-for", "cli", "python", "python-blocking", "javascript"},
-		"The caller writes only definite lengths.",
+		"The caller chooses its own lengths and tags.",
 	},
 	{
 		[]string{"values/misplaced-option", "graph/misspelled-put", "oncall/in-caller"},

@@ -208,10 +208,10 @@ func TestAttachedResultsInGraphs(t *testing.T) {
 			caller.expect(`"error":null`, "/r/b", cborBlob)
 		}
 
-		// Only JSON holds this number, so the argument stays in JSON.
+		// A float would round this number, so it becomes a decimal.
 		caller.Send(strictRequest(first + `{"name":"b","fun":"g","args":[[1.00000000000000000001,null]],"refs":{"/args/0/1":["a",0]}}`))
 		worker.answer(worker.read(), cborMatrix)
-		worker.answer(worker.expect(`"args":[[1.00000000000000000001,[1.0,2.0]]]`), cborBlob)
+		worker.answer(worker.expect(`"command":"g"`, "/args/0", "9a00000002c4980233c249056bc75e2d63100001"+cborRow0), cborBlob)
 		caller.read()
 
 		const each = first + `{"name":"b","fun":"g","args":[null],"refs":{"/args/0":["a"]},"for_each":["/args/0"]}`
@@ -274,7 +274,7 @@ func TestAttachmentsAndOtherCallers(t *testing.T) {
 			defer response.Body.Close()
 			return io.ReadAll(response.Body)
 		})
-		worker.answer(worker.expect(`"args":["AACAPwAAAEA="]`), cborRow1) // the tags of HTTP callers are not converted
+		worker.answer(worker.expect(`"args":[[1.0,2.0]]`), cborRow1)
 		if got := testkit.Within(t, "the HTTP response", body); hex.EncodeToString(got.Value) != "82fa40400000fa40800000" {
 			t.Errorf("over HTTP: got %x, %v", got.Value, got.Err)
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/mpreg/mpreg/internal/bulk"
 )
 
-// Untyped is JSON text for a receiver without Go types. The CBOR codec appends its value, without the spelling.
+// Untyped is JSON text for a receiver without Go types. The CBOR codec appends its value, without the spelling,
+// and rejects a number that a float would round.
 type Untyped []byte
 
 // Plain returns data with each marked item in its plain form. c is the CBOR codec. The result is at most eight times as
@@ -37,6 +38,7 @@ func Plain(data []byte, c Codec) ([]byte, error) {
 // ForSDK returns data with only those of this package's tags that the SDKs read. c is the CBOR codec.
 //
 // A JSON number becomes a float. An SDK reads it so from JSON too, and must not get another type for 1.50 than for 1.25.
+// It stays a decimal only if a float would round it.
 func ForSDK(data []byte, c Codec) ([]byte, error) {
 	return rewrite(data, func(dst []byte, kind Kind, item []byte) ([]byte, int, error) {
 		switch tag := tagOf(item); {
@@ -50,7 +52,7 @@ func ForSDK(data []byte, c Codec) ([]byte, error) {
 			return dst, size, err
 		case tag == tagBigfloat, bytes.HasPrefix(item, []byte(jsonNumberHead)):
 			text, size, _ := ReadDecimal(item)
-			if f, err := strconv.ParseFloat(text, 64); err == nil { // otherwise the SDK judges the item
+			if f, err := strconv.ParseFloat(text, 64); err == nil && IsExact([]byte(text), f) {
 				return appendFloat(dst, f), size, nil
 			}
 		}

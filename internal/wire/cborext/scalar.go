@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -121,7 +122,7 @@ func appendDecimal(dst []byte, text string) []byte {
 		return appendInteger(dst, text)
 	}
 	f, err := strconv.ParseFloat(text, 64)
-	if err != nil || significant(text) != significant(strconv.FormatFloat(f, 'e', -1, 64)) {
+	if err != nil || !bytes.Equal(significant([]byte(text)), significant(strconv.AppendFloat(nil, f, 'e', -1, 64))) {
 		return appendText(dst, text)
 	}
 	return appendFloat(dst, f)
@@ -145,8 +146,33 @@ func appendFloat(dst []byte, f float64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, cborhead.Float64), math.Float64bits(f))
 }
 
+// IsExact reports whether text is f, written with any number of digits: 0.1 and
+// 0.10000000000000000555 are the same float. Numbers that are nearly 0 may become 0.
+func IsExact(text []byte, f float64) bool {
+	const (
+		safeDigits     = 15  // digits that every float64 preserves
+		maxFloatDigits = 767 // digits in the longest exact float64
+		normal         = 0x1p-1022
+	)
+	if len(text) <= safeDigits || math.Abs(f) < normal {
+		return true
+	}
+	digits := significant(text)
+	printsAs := func(precision int) bool {
+		return bytes.Equal(digits, significant(strconv.AppendFloat(nil, f, 'e', precision, 64)))
+	}
+	// The shortest text of a power of two is not always the nearest one of its length.
+	if printsAs(-1) {
+		return true
+	}
+	return len(digits) <= maxFloatDigits && printsAs(len(digits)-1)
+}
+
 // significant returns the digits of a number without the zeros around them.
-func significant(number string) string {
-	mantissa, _, _ := strings.Cut(number, "e")
-	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
+func significant(text []byte) []byte {
+	if i := bytes.IndexAny(text, "eE"); i >= 0 {
+		text = text[:i]
+	}
+	whole, fraction, _ := bytes.Cut(bytes.TrimPrefix(text, []byte("-")), []byte("."))
+	return bytes.Trim(slices.Concat(whole, fraction), "0")
 }

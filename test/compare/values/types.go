@@ -25,7 +25,7 @@ func (a *account) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(a))
 }
 
-// invoice is like account, and holds values that prefer different codecs.
+// invoice is like account, and holds bytes beside a decimal.
 type invoice struct {
 	Scan  []byte
 	Price specimen.Verbatim
@@ -36,7 +36,7 @@ func (i *invoice) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*plain)(i))
 }
 
-// priced has a quantity beside a part that prefers JSON.
+// priced has a quantity beside a decimal.
 type priced[Q any] struct {
 	Price    specimen.Verbatim
 	Quantity Q
