@@ -13,6 +13,7 @@ const (
 	tagTimeUnix  = 1
 	tagPosBignum = 2
 	tagNegBignum = 3
+	tagDecimal   = 4
 	tagDate      = 1004
 )
 

@@ -40,40 +40,47 @@ var errDecimal = errors.New("a decimal fraction or bigfloat (tags 4 and 5) must 
 // ReadDecimal returns the decimal fraction or bigfloat at the start of data as a JSON number, and the size of the item.
 // The number is exact and keeps its trailing zeros.
 func ReadDecimal(data []byte) (text string, size int, err error) {
+	out, size, err := AppendDecimal(make([]byte, 0, 32), data)
+	return string(out), size, err
+}
+
+// AppendDecimal is like [ReadDecimal], but appends the number to dst.
+func AppendDecimal(dst, data []byte) (out []byte, size int, err error) {
 	_, tag, i := cborhead.Read(data, 0)
 	_, count, exponentAt := cborhead.Read(data, i)
 	major, n, i := cborhead.Read(data, exponentAt)
-	text, size = readInteger(data, i)
+	out, size = appendDigits(dst, data, i)
 	if size < 0 || count != 2 || major > cborhead.NegInt || n > math.MaxInt32 {
-		return "", 0, errDecimal
+		return dst, 0, errDecimal
 	}
 	exponent := int64(n)
 	if major == cborhead.NegInt {
 		exponent = ^exponent
 	}
 	if tag == tagBigfloat {
-		text, err = bigfloatText(text, int(exponent))
-		return text, size, err
+		text, err := bigfloatText(string(out[len(dst):]), int(exponent))
+		return append(dst, text...), size, err
 	}
-	digits := strings.TrimPrefix(text, "-")
-	sign := text[:len(text)-len(digits)]
-	maxZeros := int64(maxLeadingZeros)
+	digits := len(bytes.TrimPrefix(out[len(dst):], []byte("-")))
+	first := len(out) - digits
 	isJSONNumber := bytes.HasPrefix(data, []byte(jsonNumberHead))
+	maxZeros := int64(maxLeadingZeros)
 	if isJSONNumber {
 		maxZeros = maxLeadingZerosOfJSON
 	}
-	switch whole := int64(len(digits)) + exponent; {
+	switch whole := int64(digits) + exponent; {
 	case isJSONNumber && i-exponentAt == 1+scientificWidth:
-		return sign + scientific(digits, exponent), size, nil
+		out = append(bytes.TrimSuffix(slices.Insert(out, first+1, '.'), []byte(".")), fmt.Sprintf("e%+03d", whole-1)...)
 	case exponent == 0:
-		return text, size, nil
 	case exponent > 0 || whole < -maxZeros:
-		return text + "e" + strconv.FormatInt(exponent, 10), size, nil
+		out = strconv.AppendInt(append(out, 'e'), exponent, 10)
 	case whole > 0:
-		return sign + digits[:whole] + "." + digits[whole:], size, nil
+		out = slices.Insert(out, first+int(whole), '.')
 	default:
-		return sign + "0." + strings.Repeat("0", int(-whole)) + digits, size, nil
+		const zeros = "0.00000000000000000000000000000000000000" // with maxLeadingZerosOfJSON after the point
+		out = slices.Insert(out, first, []byte(zeros[:int64(len("0."))-whole])...)
 	}
+	return out, size, nil
 }
 
 // bigfloatText returns mantissa × 2^exponent as a JSON number. It must be a float64, because the digits of 2^exponent
@@ -92,27 +99,30 @@ func bigfloatText(mantissa string, exponent int) (string, error) {
 	return text, nil
 }
 
-// readInteger returns the integer or bignum at i as text. next is as for head.
-func readInteger(data []byte, i int) (text string, next int) {
+// appendDigits appends the integer or bignum at i as text. next is as for head.
+func appendDigits(dst, data []byte, i int) (out []byte, next int) {
 	major, n, next := cborhead.Read(data, i)
-	if major == cborhead.Uint { // the usual case needs no big.Int
-		return strconv.FormatUint(n, 10), next
+	if major == cborhead.Uint { // the usual cases need no big.Int
+		return strconv.AppendUint(dst, n, 10), next
+	}
+	if major == cborhead.NegInt && n <= math.MaxInt64 {
+		return strconv.AppendInt(dst, ^int64(n), 10), next
 	}
 	x := new(big.Int).SetUint64(n)
 	switch {
 	case major == cborhead.Tag && (n == tagPosBignum || n == tagNegBignum):
 		var content []byte
 		if content, next = byteString(data, next); len(content) > maxMantissa {
-			return "", -1
+			return dst, -1
 		}
 		x.SetBytes(content)
 	case major != cborhead.NegInt:
-		return "", -1
+		return dst, -1
 	}
 	if major == cborhead.NegInt || n == tagNegBignum {
 		x.Not(x)
 	}
-	return x.String(), next
+	return append(dst, x.String()...), next
 }
 
 // appendDecimal appends a result of ReadDecimal as an integer or a float. If a float would print as
