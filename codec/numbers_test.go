@@ -1,6 +1,7 @@
 package codec_test
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -376,7 +377,7 @@ func TestExactNumbers(t *testing.T) {
 			[]any{price(text)}, map[string]price{"x": price(text)}, struct{ P price }{price(text)},
 		} {
 			got, err := encode(t, codec.CBOR{}, x).In(codec.JSON{})
-			if want := encode(t, codec.JSON{}, x); err != nil || string(got.Bytes()) != string(want.Bytes()) {
+			if want := encode(t, codec.JSON{}, x); err != nil || !bytes.Equal(got.Bytes(), want.Bytes()) {
 				t.Errorf("%T: got %s and error %v, want %s", x, got, err, want)
 			}
 		}
