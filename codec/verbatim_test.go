@@ -101,6 +101,7 @@ func TestFormsOfSpellings(t *testing.T) {
 	for text, want := range map[string]string{
 		"1.5":       "fb3ff8000000000000",
 		"1.50":      "d90004 9802 21 1896",
+		"1.5e16":    "d90004 9802 1b000000000000000f 0f",
 		"1e-05":     "d90004 9802 3a00000004 01",
 		`"\u003c"`:  "7b0000000000000001 3c",
 		`"\u00e9"`:  "7a00000002 c3a9",

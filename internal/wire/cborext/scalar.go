@@ -69,8 +69,12 @@ func AppendDecimal(dst, data []byte) (out []byte, size int, err error) {
 		maxZeros = maxLeadingZerosOfJSON
 	}
 	switch whole := int64(digits) + exponent; {
-	case isJSONNumber && i-exponentAt == 1+scientificWidth:
-		out = append(bytes.TrimSuffix(slices.Insert(out, first+1, '.'), []byte(".")), fmt.Sprintf("e%+03d", whole-1)...)
+	case isJSONNumber && i-exponentAt > paddedWidth:
+		format := "e%d"
+		if i-exponentAt == 1+paddedWidth {
+			format = "e%+03d"
+		}
+		out = append(bytes.TrimSuffix(slices.Insert(out, first+1, '.'), []byte(".")), fmt.Sprintf(format, whole-1)...)
 	case exponent == 0:
 	case exponent > 0 || whole < -maxZeros:
 		out = strconv.AppendInt(append(out, 'e'), exponent, 10)
