@@ -80,7 +80,7 @@ var mechanisms = []importRule{
 		"structfield", "typemap", "wire/cborext",
 	}},
 	{"generated", []string{"hook/protohook", "marshaler", "structfield", "wire/cborext"}},
-	{"wire/cborext", []string{"bulk", "cborhead"}},
+	{"wire/cborext", []string{"bulk", "cborhead", "jsontext"}},
 	{"hook/protohook", []string{"marshaler"}},
 	{"health", nil},
 	{"memlimit", nil},
