@@ -21,7 +21,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// pricedLine has a quantity beside a price that may prefer JSON, and bytes that prefer CBOR.
+// pricedLine has a quantity beside a price and bytes.
 type pricedLine[Q any] struct {
 	Price    specimen.Verbatim
 	Quantity Q
@@ -61,7 +61,7 @@ var numberRoutes = map[string]func(r *mpreg.Request, line any) *mpreg.Command{
 	},
 }
 
-func TestNumberBesideAPriceFitsNumbersAndStrings(t *testing.T) {
+func TestNumberBesideAPriceFitsNumbers(t *testing.T) {
 	three := json.Number("3")
 	sendQuantity(t, three, 3)
 	sendQuantity(t, three, new(uint8(3)))
@@ -74,7 +74,6 @@ func TestNumberBesideAPriceFitsNumbersAndStrings(t *testing.T) {
 	sendQuantity(t, map[string]*json.Number{"a": &three}, map[string]int{"a": 3})
 	sendQuantity(t, struct{ Count json.Number }{three}, validatedStock{3})
 	sendQuantity(t, json.Number("1.5E+3"), json.Number("1.5E+3"))
-	sendQuantity(t, three, "3")
 }
 
 // sendQuantity sends a quantity along each route, to a function that declares the type of want.
@@ -88,10 +87,6 @@ func sendQuantity[S, R any](t *testing.T, sent S, want R) {
 				for _, c := range []codec.Codec{codec.CBOR{}, mpregproto.Binary{}} {
 					client := node.Client(mpreg.WithCodec(c))
 					for route, build := range numberRoutes {
-						isText := reflect.TypeFor[R]().Kind() == reflect.String
-						if isText && scan == nil && (route == "collected" || route == "fan-out") {
-							continue // such a stream switches to JSON, as each of its items would
-						}
 						*received = pricedLine[R]{}
 						err := sendLine(t, client, build, line)
 						if want := (pricedLine[R]{"12.50", want, scan, 0.5}); err != nil || !reflect.DeepEqual(*received, want) {
@@ -147,7 +142,7 @@ func (taggedFraction) MarshalCBOR() ([]byte, error) {
 	return []byte{0xc4, 0x82, 0x21, 0x19, 4, 0xe2}, nil
 }
 
-func TestNumberBesideATagFitsNumbersAndStrings(t *testing.T) {
+func TestNumberBesideATagIsANumber(t *testing.T) {
 	v, err := wire.Verbatim(codec.CBOR{}, struct {
 		Count json.Number
 		Tax   taggedFraction
@@ -158,9 +153,11 @@ func TestNumberBesideATagFitsNumbersAndStrings(t *testing.T) {
 		Tax   float64
 	}
 	var asNumber struct{ Count, Tax float64 }
-	testkit.Must(t, v.Decode(&asText))
 	testkit.Must(t, v.Decode(&asNumber))
-	if asText.Count != "3" || asText.Tax != 12.5 || asNumber.Count != 3 || asNumber.Tax != 12.5 {
-		t.Errorf("got %v and %v, want 3 and 12.5 in both", asText, asNumber)
+	if asNumber.Count != 3 || asNumber.Tax != 12.5 {
+		t.Errorf("got %v, want 3 and 12.5", asNumber)
+	}
+	if err := v.Decode(&asText); err == nil {
+		t.Errorf("a string got %q, want an error as in JSON", asText.Count)
 	}
 }

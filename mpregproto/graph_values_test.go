@@ -119,28 +119,23 @@ func TestPutDoesNotDependOnADecimal(t *testing.T) {
 	})
 }
 
-// Older receivers read JSON exactly, but not the long form of CBOR.
-func TestCollectedListIsJSONIfThatChangesNothingElse(t *testing.T) {
+func TestCollectedListKeepsItsCodecAndDigits(t *testing.T) {
 	type line struct {
 		Price specimen.Verbatim
 		Scan  []byte
 	}
 	inCBORCodecs(t, func(t *testing.T, s *mpreg.Server, client *mpreg.Client) {
 		s.MustRegister("each", func(lines iter.Seq2[line, error]) iter.Seq2[line, error] { return lines })
-		for _, test := range []struct {
-			sent   []line
-			inJSON bool
-		}{
-			{[]line{{"1.25", nil}, {"1.50", nil}}, true},
-			{[]line{{"1.25", []byte{1}}, {"1.50", nil}}, false},
-			{[]line{{"1.5E+3", nil}, {"1.25", []byte{1}}}, true}, // only JSON has that spelling
+		for _, sent := range [][]line{
+			{{"1.25", nil}, {"1.50", nil}},
+			{{"1.25", []byte{1}}, {"1.50", nil}},
+			{{"1.5E+3", nil}, {"1.25", []byte{1}}},
 		} {
-			v, err := client.Call(t.Context(), "each", slices.Values(test.sent))
+			v, err := client.Call(t.Context(), "each", slices.Values(sent))
 			testkit.Must(t, err)
 			var got []line
-			inJSON := v.Codec() == codec.JSON{}
-			if err := v.Decode(&got); err != nil || !reflect.DeepEqual(got, test.sent) || inJSON != test.inJSON {
-				t.Errorf("got %v in %s and error %v, want %v, in JSON: %t", got, v.Codec().Name(), err, test.sent, test.inJSON)
+			if err := v.Decode(&got); err != nil || !reflect.DeepEqual(got, sent) || v.Codec() == (codec.JSON{}) {
+				t.Errorf("got %v in %s and error %v, want %v in the client's codec", got, v.Codec().Name(), err, sent)
 			}
 		}
 	})
