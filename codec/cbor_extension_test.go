@@ -306,42 +306,23 @@ func TestGetInArrays(t *testing.T) {
 	}
 }
 
-func TestNullableArrays(t *testing.T) {
+func TestArrayWithNaNHasNoJSON(t *testing.T) {
 	const (
 		elements = "d855 50 0000c03f 0000c07f 0000807f 000080ff" // float32 [1.5, NaN, +Inf, -Inf]
-		matrix   = "d828 9802 820202" + elements
+		longHead = "d828 9802 820202" + elements                 // with which older Python workers ask for null
 	)
-	for _, tt := range []struct {
-		array string
-		path  []string
-		want  string
-	}{
-		{matrix, nil, "[[1.5,null],[null,null]]"},
-		{matrix, []string{"0"}, "[1.5,null]"},
-		{matrix, []string{"0", "0"}, "1.5"},
-		{matrix, []string{"0", "1"}, "null"},
-		{"d828 9802 83010202" + elements, []string{"0"}, "[[1.5,null],[null,null]]"},
-		{"d828 9802 8102 d854 44 003e 007e", nil, "[1.5,null]"},
-		{"d828 9802 8101 d856 48 000000000000f07f", nil, "[null]"},
-	} {
-		part, _ := fromHex(tt.array).Get(tt.path...)
-		if got, err := part.In(codec.JSON{}); err != nil || string(got.Bytes()) != tt.want {
-			t.Errorf("%s at %v in JSON: got %s, %v, want %s", tt.array, tt.path, got, err, tt.want)
+	for _, array := range []string{elements, "d828 82 820202" + elements, longHead} {
+		if got, err := fromHex(array).In(codec.JSON{}); err == nil {
+			t.Errorf("%s in JSON: got %s, want an error for its NaN", array, got)
 		}
 	}
-
 	var rows [][]float32
-	if err := fromHex(matrix).Decode(&rows); err != nil || fmt.Sprint(rows) != "[[1.5 NaN] [+Inf -Inf]]" {
+	if err := fromHex(longHead).Decode(&rows); err != nil || fmt.Sprint(rows) != "[[1.5 NaN] [+Inf -Inf]]" {
 		t.Errorf("decoding from CBOR: got %v, %v, want the elements unchanged", rows, err)
 	}
-	var row []float32
-	if part, _ := fromHex(matrix).Get("0"); part.Decode(&row) != nil || fmt.Sprint(row) != "[1.5 NaN]" {
-		t.Errorf("decoding a row from CBOR: got %v, want [1.5 NaN]", row)
-	}
-	for _, ordinary := range []string{elements, "d828 82 820202" + elements, "82" + matrix + "f97e00"} {
-		if got, err := fromHex(ordinary).In(codec.JSON{}); err == nil {
-			t.Errorf("%s in JSON: got %s, want an error for its NaN", ordinary, got)
-		}
+	var element float32
+	if part, _ := fromHex(longHead).Get("1", "0"); part.Decode(&element) != nil || fmt.Sprint(element) != "+Inf" {
+		t.Errorf("decoding an element from CBOR: got %v, want +Inf", element)
 	}
 }
 
