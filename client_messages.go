@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/gofunc"
@@ -16,30 +17,51 @@ import (
 )
 
 // Unless the application has chosen a codec, protobuf messages travel in the binary codec, which keeps their unknown and renamed
-// fields. A worker needs field names, though, and a node may lack the codec or the types. Such a node rejects the call before
-// anything runs, and the client repeats it at the next [protoscan.Level].
+// fields. A worker needs field names, though, and so does a function that declares no messages. Its node rejects the call before
+// anything runs, and the client repeats it by name.
 
 // A messagePlan says how one attempt of a call sends its messages. A nil plan uses the client's codec for all values.
 type messagePlan struct {
-	level protoscan.Level
-	types []string // see [wire.Request.MessageTypes]
-	began bool     // a command of a graph has failed, so others may have run
+	byName bool
+	inCBOR bool     // the client's codec is CBOR, so the binary codec changes no other part of a value
+	types  []string // see [wire.Request.MessageTypes]
+
+	// These say what nodes have responded. An interceptor may send the call several times, and may replace its error.
+	rejected, ran atomic.Bool
 }
 
 // codecOf returns the codec for an argument or an input item, which is c unless that holds a message.
 func (p *messagePlan) codecOf(x any, c codec.Codec) codec.Codec {
-	if p != nil && (p.level == protoscan.AllBinary && holdsMessage(x) || needsBinary(x)) {
+	if p != nil && (!p.byName && p.holdsMessage(x) || needsBinary(x)) {
 		return cborext.BinaryCodec()
 	}
 	return c
 }
 
-// holdsMessage reports whether the type of x declares a message, or x is encoded in the binary codec already.
-func holdsMessage(x any) bool {
+// holdsMessage reports whether the type of x suits the binary codec, or x is encoded in that already.
+func (p *messagePlan) holdsMessage(x any) bool {
 	if v, ok := x.(Value); ok {
 		return cborext.IsBinary(v.Codec())
 	}
-	return protoscan.Holds(gofunc.SentType(x))
+	return p.suitsBinary(gofunc.SentType(x))
+}
+
+func (p *messagePlan) suitsBinary(t reflect.Type) bool {
+	return protoscan.Holds(t) && (p.inCBOR || protoscan.SuitsCBOR(t))
+}
+
+// record notes the outcome of sending r.
+func (p *messagePlan) record(r *wire.Request, response *wire.Response, err error) {
+	e, _ := rpcerr.Find(err)
+	if err == nil {
+		e = response.Error
+	}
+	switch {
+	case e == nil || e.Executed != rpcerr.ExecutedNo || e.Command != "" && !r.IsSingleCall():
+		p.ran.Store(true)
+	case len(p.types) > 0 && protoscan.AsksForNames(e):
+		p.rejected.Store(true)
+	}
 }
 
 // needsBinary reports whether x may lose data in any other codec.
@@ -52,7 +74,7 @@ func needsBinary(x any) bool {
 
 // resultCodec returns the codec in which a call asks for its result, or nil for that of the transport.
 func (o *callOptions) resultCodec() codec.Codec {
-	if o.messageResult && o.messages != nil && o.messages.level != protoscan.NoneBinary {
+	if o.messageResult && o.messages != nil && !o.messages.byName {
 		return cborext.BinaryCodec()
 	}
 	return o.codec
@@ -63,9 +85,11 @@ func (c *Client) hasCodec() bool {
 	return c.call.codec != nil && !c.call.impliedCodec || c.core.transport.HasCodec()
 }
 
+func (c *Client) newMessagePlan() *messagePlan { return &messagePlan{inCBOR: c.call.impliedCodec} }
+
 // returning returns the view of c for a call whose result or items are decoded into t, which may be nil.
 func (c *Client) returning(t reflect.Type) *Client {
-	if !protoscan.Holds(t) {
+	if !c.newMessagePlan().suitsBinary(t) {
 		return c
 	}
 	view := *c
@@ -79,7 +103,7 @@ func (c *Client) needsMessagePlan(args []any) bool {
 		return false
 	}
 	return c.call.messageResult || anyArgument(args, func(x any) bool {
-		return holdsMessage(x) || needsBinary(x) || gofunc.IsIterator(x)
+		return c.newMessagePlan().holdsMessage(x) || needsBinary(x) || gofunc.IsIterator(x)
 	})
 }
 
@@ -102,10 +126,10 @@ func anyArgument(args []any, f func(any) bool) bool {
 // callWithMessages is callFunction for a call that may have messages.
 func (c *Client) callWithMessages(ctx context.Context, fn string, args []any) (v Value, x *exchange, err error) {
 	var types []string
-	if i := slices.IndexFunc(args, gofunc.IsIterator); i >= 0 {
-		types = protoscan.Names(gofunc.SentType(args[i]))
+	if c.call.messageResult || anyArgument(args, c.newMessagePlan().holdsMessage) {
+		types = protoscan.AnyTypes
 	}
-	err = c.tryLevels(fn, types, func(view *Client) (err error) {
+	err = c.tryBinary(fn, types, func(view *Client) (err error) {
 		c.core.release(x)
 		v, x, err = view.callFunction(ctx, fn, args, false)
 		return err
@@ -113,20 +137,21 @@ func (c *Client) callWithMessages(ctx context.Context, fn string, args []any) (v
 	return v, x, err
 }
 
-// graphMessages returns the types of the messages in a graph whose commands all have definitions. needed reports whether
-// a literal requires the binary codec.
+// graphMessages returns the types of the messages in a graph that should be binary. needed reports whether a literal requires that.
 func graphMessages(r *Request) (types []string, needed bool) {
-	allTyped := true
+	suits := true
 	for _, cmd := range r.commands {
-		types = append(types, protoscan.Names(cmd.signature)...)
-		allTyped = allTyped && cmd.signature != nil
+		names := protoscan.Names(cmd.signature)
+		types = append(types, names...)
+		// A graph cannot be repeated once it has begun, and a fallback would hide the failure of a node that lacks the types.
+		suits = suits && cmd.signature != nil && cmd.fallback == nil && protoscan.SuitsCBOR(cmd.signature)
 		needed = needed || anyArgument(cmd.args, needsBinary) || cmd.fallback != nil && needsBinary(cmd.fallback.value)
 	}
-	if !allTyped { // a worker may run the others, and a graph cannot be repeated once it has begun
+	if !suits {
 		return nil, needed
 	}
 	slices.Sort(types)
-	return slices.Compact(types), needed
+	return slices.DeleteFunc(slices.Compact(types), func(name string) bool { return name == "" }), needed
 }
 
 // doWithMessages is [Client.Do] for a client without a codec. All values of a graph share one codec, because a coordinator
@@ -139,49 +164,42 @@ func (c *Client) doWithMessages(ctx context.Context, r *Request) (response *Resp
 	case len(types) == 0:
 		return c.do(ctx, r)
 	}
-	err = c.tryLevels(strings.Join(types, " ")+" in a graph", types, func(view *Client) (err error) {
-		if view.call.messages.level == protoscan.AllBinary {
+	functions := make([]string, len(r.commands))
+	for i, cmd := range r.commands {
+		functions[i] = cmd.function
+	}
+	slices.Sort(functions)
+	err = c.tryBinary("graph "+strings.Join(slices.Compact(functions), " "), types, func(view *Client) (err error) {
+		if !view.call.messages.byName {
 			view.call.codec = cborext.BinaryCodec()
 		}
 		response, err = view.do(ctx, r)
-		if e, ok := rpcerr.Find(err); ok && e.Command != "" && (len(r.commands) > 1 || e.Details[rpcerr.DetailPartial] == true) {
-			view.call.messages.began = true
-		}
 		return err
 	})
 	return response, err
 }
 
-// tryLevels calls attempt with a view for each level, until a node accepts that. key identifies calls that are alike.
-func (c *Client) tryLevels(key string, types []string, attempt func(view *Client) error) error {
-	levels := &c.core.levels
+// tryBinary calls attempt with a view that sends binary messages, and if a node rejects that, with one that sends them by name.
+// key identifies calls that are alike.
+func (c *Client) tryBinary(key string, types []string, attempt func(view *Client) error) error {
+	fallbacks := &c.core.fallbacks
 	if c.core.node != nil { // an in-process client may last for only one call
-		levels = &c.core.node.MessageLevels
+		fallbacks = &c.core.node.MessageFallbacks
 	}
-	first := levels.Get(key)
-	for level := first; ; level++ {
-		view, plan := *c, &messagePlan{level: level}
-		if level == protoscan.AllBinary && len(types) > 0 {
-			plan.types = slices.DeleteFunc(slices.Clone(types), func(name string) bool { return name == "" })
-		}
-		view.call.messages = plan
-		err := attempt(&view)
-		rejected := plan.wasRejected(err)
-		if !rejected && level != first {
-			levels.Set(key, level)
-		}
-		if !rejected || level == protoscan.NoneBinary {
-			return err
-		}
+	view, plan := *c, c.newMessagePlan()
+	view.call.messages = plan
+	if plan.byName = len(types) == 0 || fallbacks.Has(key); plan.byName {
+		return attempt(&view)
 	}
-}
-
-// wasRejected reports whether err says that nothing has run, because a node cannot take the binary messages.
-func (p *messagePlan) wasRejected(err error) bool {
-	e, ok := rpcerr.Find(err)
-	if !ok || e.Executed != rpcerr.ExecutedNo || p.began {
-		return false
+	plan.types = types
+	if err := attempt(&view); !plan.rejected.Load() || plan.ran.Load() {
+		return err
 	}
-	cannotCheckTypes := len(p.types) > 0 && e.Code == rpcerr.InvalidRequest // the previous release
-	return cannotCheckTypes || e.Code == rpcerr.InvalidArgument && wire.LacksDecoder(e)
+	again := *c
+	again.call.messages = &messagePlan{byName: true}
+	err := attempt(&again)
+	if again.call.messages.ran.Load() { // otherwise the request may be invalid in any codec
+		fallbacks.Add(key)
+	}
+	return err
 }

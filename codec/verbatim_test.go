@@ -75,9 +75,11 @@ func TestJSONTextKeepsItsSpellingInCBOR(t *testing.T) {
 
 func TestSDKNeverGetsARoundedNumber(t *testing.T) {
 	const long = "1.123456789012345678"
-	got, err := cborext.ForSDK(encode(t, codec.CBOR{}, json.Number(long)).Bytes(), codec.CBOR{})
-	if text := codec.Raw(codec.CBOR{}, got).String(); err != nil || text != long {
-		t.Errorf("got %s and error %v, want %s", text, err, long)
+	for _, number := range []string{long, "1e-400"} {
+		got, err := cborext.ForSDK(encode(t, codec.CBOR{}, json.Number(number)).Bytes(), codec.CBOR{})
+		if text := codec.Raw(codec.CBOR{}, got).String(); err != nil || text != number {
+			t.Errorf("got %s and error %v, want %s", text, err, number)
+		}
 	}
 	if got, err := cborext.ForSDK(encode(t, codec.CBOR{}, json.Number(long+"E+3")).Bytes(), codec.CBOR{}); !errors.Is(err, codec.ErrInexact) {
 		t.Errorf("embedded text: got %x and error %v, want ErrInexact", got, err)

@@ -8,7 +8,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/wire/cborext"
 )
 
@@ -31,11 +30,10 @@ func (binaryAdapter) HasUnknown(message any) bool {
 
 func (a binaryAdapter) CheckKnown(data []byte) error {
 	for i := cborext.NextMessage(data, 0); i >= 0; {
-		_, length, ok := codec.CBOR{}.Find(data[i:])
-		if !ok {
+		end := cborext.ItemEnd(data, i)
+		if end < 0 {
 			return errors.New("malformed message")
 		}
-		end := i + length
 		if cborext.MessageKindOf(data[i:]) != cborext.EnumValue {
 			message, err := a.Resolve(data[i:end])
 			if err != nil {

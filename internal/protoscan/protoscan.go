@@ -3,8 +3,10 @@
 package protoscan
 
 import (
+	"context"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/hook/protohook"
@@ -16,6 +18,7 @@ import (
 type contents struct {
 	messages     []string // full names; that of a dynamic message is empty
 	hasInterface bool
+	needsJSON    bool    // another part than a message may arrive differently in CBOR
 	fields       [][]int // the indexes of a struct's own encoded fields
 }
 
@@ -46,6 +49,7 @@ func (c *contents) add(t reflect.Type, seen map[reflect.Type]bool) {
 		c.messages = append(c.messages, protohook.Messages().Name(reflect.New(t).Interface()))
 	case kind == reflect.Interface:
 		c.hasInterface = true
+		c.needsJSON = c.needsJSON || t != reflect.TypeFor[error]() && t != reflect.TypeFor[context.Context]()
 	case kind == reflect.Pointer:
 		c.add(t.Elem(), seen)
 	case marshaler.Of(t).EncodeCBOR != marshaler.None: // a method decides what is sent
@@ -54,6 +58,7 @@ func (c *contents) add(t reflect.Type, seen map[reflect.Type]bool) {
 	case kind == reflect.Struct:
 		for _, f := range codec.Fields(t) {
 			c.add(f.Type, seen)
+			c.needsJSON = c.needsJSON || f.Tag.Get("cbor") != "" || strings.Contains(f.Tag.Get("json"), ",string")
 		}
 	case kind == reflect.Func:
 		for _, part := range slices.AppendSeq(slices.Collect(t.Ins()), t.Outs()) {
@@ -73,6 +78,9 @@ func Names(t reflect.Type) []string {
 
 // Holds reports whether t declares a message.
 func Holds(t reflect.Type) bool { return len(Names(t)) > 0 }
+
+// SuitsCBOR reports whether the binary codec, which is CBOR around the messages, delivers the other parts of t as JSON does.
+func SuitsCBOR(t reflect.Type) bool { return !contentsOf(t).needsJSON }
 
 // HasUnknown reports whether x holds a message with unknown fields, which only the binary codec can carry.
 func HasUnknown(x any) bool {

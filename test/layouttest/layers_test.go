@@ -63,7 +63,7 @@ var mechanisms = []importRule{
 		"outgoing", "poison", "rpcerr", "shellword", "structfield", "traits", "typemap", "wire", "wire/cborext", "wire/chunk",
 	}},
 	{"outgoing", []string{"cborhead", "codec", "generated", "jsontext/packed", "marshaler", "traits", "wire", "wire/cborext"}},
-	{"protoscan", []string{"codec", "hook/protohook", "logging", "marshaler", "typemap", "wire", "wire/cborext"}},
+	{"protoscan", []string{"codec", "hook/protohook", "logging", "marshaler", "rpcerr", "typemap", "wire", "wire/cborext"}},
 	{"tracing", []string{"boundary", "redact", "wire"}},
 	{"boundary", []string{"redact"}},
 	{"registry/contract", []string{"codec", "generated", "hook/protohook", "marshaler", "traits"}},

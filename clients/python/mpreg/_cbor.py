@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import _arrays
-from ._nested import Members
+from ._nested import Members, OnlyBinary
 
 _LARGE = 16 << 10  # bytes
 _BYTES, _TEXT, _TAG = 2, 3, 6  # major types
@@ -74,7 +74,7 @@ def _prepare(value: Any, tagged: Any, marker: bytes, large: list[bytes | memoryv
 
 
 def _is_flat(values: list[Any]) -> bool:
-    return {list, dict, bytes, Members, _arrays.Array}.isdisjoint(map(type, values))
+    return {list, dict, bytes, OnlyBinary, Members, _arrays.Array}.isdisjoint(map(type, values))
 
 
 def read(data: memoryview, budget: _arrays.RowBudget) -> Any:

@@ -39,7 +39,7 @@ class BytesForm:
 
     def is_ambiguous(self, text: str) -> bool:
         """Reports whether text that is not in the declared form could be hex as well as base64."""
-        return len(text) % 4 == 0 and _HEX.fullmatch(text) is not None
+        return len(text) % 4 == 0 and is_hex(text)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,6 +54,7 @@ class Forms:
     has_validator: bool = True  # it, or a class in it, may have a validator of any kind
     has_strict_choice: bool = False  # a union in it has several classes, and a strict one among them
     has_input_validator: bool = False  # a validator gets its input before pydantic; in a dataclass, also a field's
+    has_numeric_durations: bool = False
     bytes_forms: Mapping[str, BytesForm | None] = dataclasses.field(default_factory=dict)  # by key
 
 
@@ -118,6 +119,10 @@ def may_hold(cls: Any, other: Any) -> bool:
     return any(node["type"] == "any" or (_is_class(node) and issubclass(other, node["cls"])) for node in found)
 
 
+def is_hex(text: str) -> bool:
+    return _HEX.fullmatch(text) is not None
+
+
 def nodes(root: Any) -> Iterator[Any]:
     return SchemaReader(root).nodes(root)
 
@@ -161,6 +166,7 @@ class SchemaReader:
             has_strict_choice=self._has_strict_choice(),
             has_input_validator=any(node["type"] in _INPUT_VALIDATORS for node in outer)
             or (schema["type"] == "dataclass-args" and bool(validated)),
+            has_numeric_durations=has_numeric_times("timedelta", config),
             bytes_forms={key: self.bytes_form(field, config) for key, field in keyed.items()},
         )
 
@@ -236,7 +242,7 @@ class SchemaReader:
         if len(encoders) == 1 and self._count_bytes(encoded) == self._count_bytes(root):
             return BytesForm(encoder=encoders.pop())
         if config.get("val_json_bytes") == "hex" and self._count_bytes(root):
-            return BytesForm(lambda text: _HEX.fullmatch(text) is not None and text == text.lower())
+            return BytesForm(lambda text: is_hex(text) and text == text.lower())
         serialized = [n for n in nodes if _own_form(n, {}) and self._may_hold_bytes(n) and _writes_hex(n)]
         if serialized and reads_input(root, {}, self) and self._count_bytes(serialized) >= self._count_bytes(root):
             return BytesForm(lambda text: any(_writes_hex(node, text) for node in serialized))

@@ -13,6 +13,9 @@ from collections.abc import Callable
 from typing import Any
 
 from ._arrays import Array
+from ._nested import OnlyBinary
+
+_USE_CBOR = 'it needs the package cbor2, and another codec than "json"'
 
 # The output is ASCII, so its length is its size, and an unpaired surrogate cannot break the websocket's UTF-8.
 dumps = json.JSONEncoder(allow_nan=False, separators=(",", ":")).encode
@@ -66,7 +69,7 @@ def write(value: Any) -> str:
     if isinstance(value, decimal.Decimal):
         return str(value)
     if isinstance(value, float) and plain(value) is None:
-        raise ValueError(f"JSON cannot represent {value}; it needs the package cbor2 and a node that supports CBOR")
+        raise ValueError(f"JSON cannot represent {value}; {_USE_CBOR}")
     return dumps(as_text(value))
 
 
@@ -89,6 +92,8 @@ def keep_digits(text: str) -> float:
 
 def as_text(value: Any) -> Any:
     """Returns the text of a value that is a string in JSON, and any other value unchanged."""
+    if isinstance(value, OnlyBinary):
+        raise ValueError(f"a field that reads hex would mistake the base64 of its bytes for that; {_USE_CBOR}")
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
     if isinstance(value, datetime.date):

@@ -40,11 +40,8 @@ class Dumped:
         self.value = value
 
 
-class Unsendable:
-    """Stands for a part that fails the call. pydantic would take an exception for a sign to try another serializer."""
-
-    def __init__(self, reason: str) -> None:
-        self.reason = reason
+class OnlyBinary(bytes):
+    """Bytes for a field that reads hex, whose base64 that field would mistake for hex."""
 
 
 def is_model(value: Any) -> bool:

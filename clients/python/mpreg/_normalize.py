@@ -19,7 +19,7 @@ from collections.abc import AsyncIterable, Collection, Iterator, Mapping
 from typing import Any
 
 from . import _arrays, _models
-from ._nested import SCALARS, Declared, Dumped, Members, Text, Unsendable
+from ._nested import SCALARS, Declared, Dumped, Members, OnlyBinary, Text
 
 _KEYS = (type(None), int, float, str, bytes, datetime.date, decimal.Decimal, uuid.UUID)
 _NORMAL = SCALARS | {dict, list, datetime.datetime, datetime.date, decimal.Decimal, uuid.UUID}
@@ -85,7 +85,7 @@ class Normalizer:
         if isinstance(value, _arrays.Array):
             self.size += len(value.data)
             return value
-        self.size += len(data := bytes(value))
+        self.size += len(data := value if type(value) is OnlyBinary else bytes(value))
         return data
 
     def _models(self, value: Any, cls: type) -> Any:
@@ -158,8 +158,6 @@ class Normalizer:
             return str(value)
         if _models.is_written_by_pydantic(value.__class__):
             return self._models(value, value.__class__)
-        if isinstance(value, Unsendable):
-            raise ValueError(f"cannot send {self._position()}: {value.reason}")
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             return {f.name: self._part(f.name, getattr(value, f.name)) for f in dataclasses.fields(value)}
         hint = _INPUT_HINT if is_source(value) else ""

@@ -92,7 +92,7 @@ class _Builder:
         origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
         inner = functools.partial(self._form, translator, variables=variables)
         if isinstance(annotation, typing.TypeVar):
-            return variables.get(annotation, _ANYTHING)
+            return variables.get(annotation) or self._form(translator, annotation.__bound__ or Any, {})
         if annotation is Any or annotation is object:
             return _ANYTHING
         if origin is typing.Literal:
@@ -158,7 +158,7 @@ class _Builder:
             return _collection(parts[0] if parts else _ANYTHING)
         if cls in (abc.Awaitable, abc.Coroutine) and parts:
             return parts[-1]
-        plain = _Form(cost=lambda value: 0 if cls in type(value).__mro__ else _LEAF.cost(value))
+        plain = _Form(cost=functools.partial(_leaf_cost, cls))
         return self._annotated(translator, cls, [], plain) if _validators.has_rules(cls) else plain
 
     def _annotated(self, translator: Translator, annotation: Any, rules: list[Any], plain: _Form) -> _Form:
@@ -202,6 +202,13 @@ class _Builder:
             self.has_serializer = True
             return _Form(compiled.write, form.cost)
         return form
+
+
+def _leaf_cost(cls: type, value: Any) -> float:
+    """A dict[str, int] must not take a dict of texts from a class that would filter them."""
+    if cls in type(value).__mro__ or (cls is float and type(value) is int):
+        return 0
+    return _LEAF.cost(value) + (2 * _AS_DICT if cls in SCALARS else 0)
 
 
 def _nearest(members: list[_Form], value: Any) -> _Form:
@@ -265,7 +272,9 @@ def _mapping(keys: _Form, values: _Form) -> _Form:
 
 
 def _unwrapped(value: Any) -> Any:
-    """Returns the content of a root model that has no serializer of its own, and any other value unchanged."""
+    """Returns the content of an array of objects, or of a root model without a serializer. Others stay unchanged."""
+    if getattr(getattr(value, "dtype", None), "kind", "") == "O":
+        return list(value)
     is_root = getattr(type(value), "__pydantic_root_model__", False) and not _models.forms(type(value)).has_serializer
     return value.root if is_root else value
 

@@ -207,18 +207,18 @@ class ScalarTest(unittest.TestCase):
                     self.assertEqual(str(part(convert(annotation, number))), text)
 
     @unittest.skipUnless(pydantic, "needs pydantic")
-    def test_integer_is_no_duration(self):
+    def test_number_is_no_duration(self):
         delta, nanoseconds = datetime.timedelta, 30_000_000_000
         hold = pydantic.create_model("Hold", ttl=(delta, ...))
         holds = pydantic.create_model("Holds", all=(dict[str, list[hold | None]], ...))
         checked = pydantic.dataclasses.dataclass(dataclasses.make_dataclass("Checked", [("ttl", delta | None)]))
-        shapes = [(hold, {"ttl": nanoseconds}), (holds, {"all": {"k": [{"ttl": 30}]}})]
+        shapes = [(hold, {"ttl": nanoseconds}), (holds, {"all": {"k": [{"ttl": 30}]}}), (hold, {"ttl": 3e10})]
         if PYDANTIC >= (2, 0):
             shapes += [(checked, {"ttl": 30}), (Annotated[delta, pydantic.Field(gt=delta(0))], nanoseconds)]
         for annotation, value in shapes:
             with self.subTest(annotation):
                 self.assertRaisesRegex(ArgumentError, "nanoseconds in Go", convert, annotation, value)
-        for value, seconds in ("PT30S", 30), (30.0, 30), (0, 0):
+        for value, seconds in ("PT30S", 30), (0, 0):
             self.assertEqual(convert(hold, {"ttl": value}).ttl, delta(seconds=seconds))
         either = pydantic.create_model("Either", ttl=(int | delta, ...))
         self.assertEqual(convert(either, {"ttl": nanoseconds}).ttl, nanoseconds)
@@ -230,6 +230,20 @@ class ScalarTest(unittest.TestCase):
         model = pydantic.create_model("Hold", ttl=(go, ...), more=(list[go], ...))
         got = convert(model, {"ttl": 2000, "more": [3000]})
         self.assertEqual([got.ttl, *got.more, convert(go, 4000)], [delta(microseconds=n) for n in (2, 3, 4)])
+
+    @needs_pydantic_2
+    def test_model_that_writes_a_duration_as_a_float_reads_it(self):
+        class Hold(pydantic.BaseModel, ser_json_timedelta="float"):
+            ttl: datetime.timedelta
+
+        value = Hold(ttl=datetime.timedelta(seconds=30))
+        self.assertEqual((sent(value), convert(Hold, sent(value))), ({"ttl": 30.0}, value))
+        self.assertRaisesRegex(ArgumentError, "nanoseconds in Go", convert, Hold, {"ttl": 30})
+
+    def test_number_that_a_conversion_would_change_is_rejected(self):
+        for annotation, value in (int, float(2**53)), (int, -1e23), (float, Decimal("1e400")):
+            self.assertRaises(ArgumentError, convert, annotation, value)
+        self.assertEqual(convert(int, float(2**53 - 1)), 2**53 - 1)
 
     def test_default_without_a_json_form(self):
         def f(*, limit: float = float("inf")): ...

@@ -3,7 +3,6 @@
 import base64
 import unittest
 from typing import Annotated, Any
-from unittest import mock
 
 from mpreg._signature import ArgumentError, Signature
 
@@ -137,9 +136,12 @@ class EncodedBytesTest(unittest.TestCase):
 
     def test_text_that_could_be_hex_or_base64_is_rejected(self):
         for model in self.hex_models():
-            self.assertRaisesRegex(ArgumentError, r"\.f: .*hex or base64", convert, model, {"f": "AAAA"})
-        with mock.patch("mpreg._arrays.cbor_available", return_value=False):
-            self.assertRaisesRegex(ValueError, "install cbor2", sent, model_of(Hex)(f=base64.b64decode("abcd")))
+            for text in "AAAAAAAA", "abcd":
+                self.assertRaisesRegex(ArgumentError, r"\.f: .*hex or base64", convert, model, {"f": text})
+            value = model(f=base64.b64decode("deadbeef" * 4).hex())
+            self.assertRaisesRegex(ValueError, "would mistake", sent, value)
+            if "cbor" in CODECS:
+                self.assertEqual(convert(model, received(value, "cbor")), value)
 
     def test_other_serializer_for_both_modes_leaves_base64(self):
         for write in lambda _: "****", lambda data: data[:2], lambda data: base64.b64encode(data).decode():

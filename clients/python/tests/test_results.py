@@ -75,6 +75,8 @@ class DeclaredFieldsTest(unittest.TestCase):
                 (cls, value, ANN),
                 (cls | None, value, ANN),
                 (cls | str | list[int], value, ANN),
+                (cls | dict[str, int], value, ANN),
+                (TypeVar("Bound", bound=cls), value, ANN),
                 (Annotated[cls, "a user"], value, ANN),
                 (list[cls], [value, value], [ANN, ANN]),
                 (Sequence[cls | None], (value, None), [ANN, None]),

@@ -18,12 +18,28 @@ import (
 // of an input stream, or return a message that is not encoded by protobuf's rules.
 func (c *Call) checkCodec() error {
 	j := c.job
-	codecMissing := j.Request.Accept == cborext.BinaryName && j.Codec.Name() != cborext.BinaryName ||
-		len(j.Request.MessageTypes) > 0 && cborext.BinaryCodec() == nil
+	codecMissing := j.Request.Accept == cborext.BinaryName && j.Codec.Name() != cborext.BinaryName
 	if !codecMissing || c.runner.offers.IsBuiltin(c.cmd.Function) {
 		return nil
 	}
 	return rpcerr.New(rpcerr.InvalidArgument, rpcerr.ExecutedNo, "%v", wire.MissingCodec(cborext.BinaryName))
+}
+
+// needsNames reports whether a single call has binary messages, or asks for them, where its function declares none.
+func (c *Call) needsNames() bool {
+	r := c.job.Request
+	if !r.IsSingleCall() {
+		return false
+	}
+	params, result := c.fn.Typed.Types()
+	takes, returns := slices.ContainsFunc(params, protoscan.Holds), protoscan.Holds(result)
+	inv := &c.invocation
+	sends := c.input != nil || slices.ContainsFunc(inv.Args, wire.IsForGoOnly) ||
+		slices.ContainsFunc(slices.Collect(maps.Values(inv.Kwargs)), wire.IsForGoOnly)
+	// A graph asks for the binary codec whatever its results are, and a generated client to get the changes to its arguments.
+	wants := r.Accept == cborext.BinaryName && slices.Equal(r.MessageTypes, protoscan.AnyTypes) &&
+		result != nil && c.fn.Typed.Method() == nil
+	return !takes && !returns || sends && !takes || wants && !returns
 }
 
 // convertForWorker converts the arguments of inv to codecs that workers support. Binary protobuf becomes CBOR, and

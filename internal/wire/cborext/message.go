@@ -57,6 +57,30 @@ func NextMessage(data []byte, i int) int {
 	return -1
 }
 
+// ItemEnd returns the index after the item at i, which has definite lengths, or -1 if it is cut off.
+func ItemEnd(data []byte, i int) int {
+	for pending := uint64(1); pending > 0; pending-- {
+		if i < 0 || i >= len(data) {
+			return -1
+		}
+		major, n, next := cborhead.Read(data, i)
+		if i = next; next < 0 || major >= cborhead.Bytes && major <= cborhead.Map && n > uint64(len(data)-next) {
+			return -1
+		}
+		switch major {
+		case cborhead.Bytes, cborhead.Text:
+			i += int(n)
+		case cborhead.Array:
+			pending += n
+		case cborhead.Map:
+			pending += 2 * n
+		case cborhead.Tag:
+			pending++
+		}
+	}
+	return i
+}
+
 // HasMessages reports whether data has any of these tags.
 func HasMessages(data []byte) bool {
 	if MessageKindOf(data) != NoMessage {

@@ -2,6 +2,7 @@ package cborext
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 
 	"github.com/mpreg/mpreg/internal/bulk"
@@ -52,12 +53,17 @@ func ForSDK(data []byte, c Codec) ([]byte, error) {
 			return dst, size, err
 		case tag == tagBigfloat, bytes.HasPrefix(item, []byte(jsonNumberHead)):
 			text, size, _ := ReadDecimal(item)
-			if f, err := strconv.ParseFloat(text, 64); err == nil && IsExact([]byte(text), f) {
+			if f, err := strconv.ParseFloat(text, 64); err == nil && IsExact([]byte(text), f) && !underflows(text, f) {
 				return appendFloat(dst, f), size, nil
 			}
 		}
 		return dst, 0, nil
 	})
+}
+
+// underflows reports whether text is a number that is not 0, but is too small for f to have all its digits.
+func underflows(text string, f float64) bool {
+	return math.Abs(f) < 0x1p-1022 && !bytes.Equal(significant([]byte(text)), significant(strconv.AppendFloat(nil, f, 'e', -1, 64)))
 }
 
 func appendUntyped(dst, item []byte, c Codec) (out []byte, size int, err error) {
