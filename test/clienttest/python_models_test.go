@@ -40,6 +40,7 @@ func TestPythonModels(t *testing.T) {
 	for _, c := range []codec.Codec{codec.JSON{}, codec.CBOR{}} {
 		client := s.Client().With(mpreg.UseCodec(c), mpreg.WaitForRoute(), mpreg.Timeout(2*time.Minute))
 		t.Run(c.Name(), func(t *testing.T) {
+			t.Parallel()
 			wantResult(t, client, 180, "price", 200, 10)
 			wantResult(t, client, []map[string]string{{"name": "ann"}}, "users")
 			wantResult(t, client, []string{amount, amount, amount, amount}, "digits", transfer{amount}, transfers)
