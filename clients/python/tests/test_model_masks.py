@@ -266,6 +266,15 @@ class OverriddenDumpTest(unittest.TestCase):
 
         self.assertEqual(sent(Wallet(cards=[{"f": "1234"}])), [{"f": "****"}])
 
+    def test_method_that_fails_does_not_lose_an_iterator(self):
+        class Batch(BaseModel):
+            days: Iterable[datetime.date]
+
+            def model_dump(self, **options):
+                return [day[:4] for day in super().model_dump(**options)["days"]]
+
+        self.assertRaises(TypeError, sent, Batch(days=["2020-02-24"]))
+
     def test_method_that_sets_the_mode(self):
         class Price(BaseModel):
             card: Masked
