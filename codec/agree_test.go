@@ -48,8 +48,12 @@ func asJSON(v codec.Value) string {
 	return string(in.Bytes())
 }
 
+// number returns n as [codec.Value.In] converts it, which keeps its value but not its spelling.
 func number(n json.Number) string {
-	v, err := codec.Encode(codec.CBOR{}, n)
+	v, err := codec.Encode(codec.JSON{}, n)
+	if err == nil {
+		v, err = v.In(codec.CBOR{})
+	}
 	if err != nil {
 		return err.Error()
 	}
