@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/structpb"
+
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/evolvepb/newpb"
@@ -133,5 +135,52 @@ func TestWorkerGetsSeveralBinaryMessages(t *testing.T) {
 	w.Respond(call, "null")
 	if err := <-done; err != nil || string(call.Args[0]) != `[{"id":1},{"id":2}]` {
 		t.Errorf("got %s, %v, want both messages", call.Args[0], err)
+	}
+}
+
+func TestCallIsRepeatedOnlyIfItWasRejected(t *testing.T) {
+	type quoted struct {
+		Message *oldpb.Added
+		Count   int `json:",string"`
+	}
+	var runs, attempts int
+	s := nodetest.Serve(t, mpreg.Config{})
+	s.MustRegister("save", func(*oldpb.Added) { runs++ })
+	s.MustRegister("fail", func(*oldpb.Added) error { runs++; return mpreg.InvalidRequest })
+	s.MustRegister("raw", func(json.RawMessage) { runs++ })
+	s.MustRegister("load", func(mpreg.Value) *oldpb.Added { runs++; return new(oldpb.Added) })
+	s.MustRegister("quoted", func(struct{ Count string }) { runs++ })
+	c := s.Client().With(mpreg.Intercept(func(next mpreg.Invoker) mpreg.Invoker {
+		return func(ctx context.Context, inv *mpreg.Invocation) (mpreg.Value, error) {
+			attempts++
+			return next(ctx, inv)
+		}
+	}))
+	message := &oldpb.Added{Id: 1}
+	for _, tt := range []struct {
+		function string
+		arg      any
+		attempts int // of two calls, the second of which remembers a rejection
+	}{
+		{"save", message, 2}, {"fail", message, 2}, {"raw", message, 3}, {"load", message, 3}, {"quoted", quoted{message, 1}, 2},
+	} {
+		runs, attempts = 0, 0
+		for range 2 {
+			_, _ = c.Call(t.Context(), tt.function, tt.arg) // the runs show whether it has arrived
+		}
+		if runs != 2 || attempts != tt.attempts {
+			t.Errorf("%s: got %d runs in %d attempts, want 2 in %d", tt.function, runs, attempts, tt.attempts)
+		}
+	}
+}
+
+func TestUnknownFieldsAreFoundAtAnyDepth(t *testing.T) {
+	inner := structpb.NewStringValue("text")
+	inner.ProtoReflect().SetUnknown([]byte{0xf8, 0x06, 7})
+	outer := structpb.NewStructValue(&structpb.Struct{Fields: map[string]*structpb.Value{"key": inner}})
+	s := nodetest.Serve(t, mpreg.Config{})
+	testkit.RegisterWorker(t, s.URL(), `{"fun":"save"}`)
+	if _, err := s.Client().Call(t.Context(), "save", outer); !errors.Is(err, mpreg.InvalidArgument) {
+		t.Errorf("got %v, want invalid_argument, because a worker cannot get the field", err)
 	}
 }
