@@ -93,7 +93,7 @@ func candidatesIn(err error) (candidates []func() entry) {
 			return true
 		}
 		if r, ok := registrationOf(reflect.TypeOf(err)); ok {
-			candidates = append(candidates, func() entry { return entry{r.code, r.encode(err)} })
+			candidates = append(candidates, func() entry { return entry{r.Code, r.encode(err)} })
 		}
 		for _, e := range unrestoredIn(err) {
 			candidates = append(candidates, func() entry { return e })
