@@ -74,7 +74,7 @@ func newMethod(name string, function, expression reflect.Type, form *generated.F
 		m.Params = append(m.Params, strings.TrimRight(name, string([]byte{markChanges, markImplied, markReadOnly})))
 		if mark := name[len(name)-1]; mark == markChanges || mark == markImplied {
 			m.changeable = append(m.changeable, param{index: i, field: len(m.Results) + len(m.changeable), number: strconv.Itoa(i + 1)})
-			m.Returned = append(m.Returned, m.Params[i])
+			m.Returned, m.Changeable = append(m.Returned, m.Params[i]), append(m.Changeable, i)
 		}
 	}
 	if m.Changes = len(m.changeable) > 0; len(m.Results) > 0 {

@@ -52,11 +52,13 @@ func crosses[S, R proto.Message](t *testing.T, c *mpregtest.Cluster, name string
 		if err == nil {
 			got.arrives = must(codec.Encode(codec.JSON{}, received)).String()
 		}
-		saved := must(contract.FromDescription(description(before.Describe(name)[0])))
+		saved := must(contract.FromDescription(description(before.Describe(name)[0]), nil))
 		if cdc == (mpregproto.Binary{}) {
 			saved.UseBinary()
+		} else {
+			want.saved = want.saved || binary.saved // unknown callers may use either
 		}
-		got.saved = len(saved.Compare(description(must(mpreg.Call[[]any](t.Context(), client, "mpreg.describe", name))[0]))) > 0
+		got.saved = len(saved.Compare(description(must(mpreg.Call[[]any](t.Context(), client, "mpreg.describe", name))[0])).Differences) > 0
 		if got != want {
 			t.Errorf("%s in %s: got %+v, want %+v", name, cdc.Name(), got, want)
 		}

@@ -2,7 +2,6 @@ package mpregproto
 
 import (
 	"math"
-	"slices"
 
 	"github.com/google/jsonschema-go/jsonschema"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -10,12 +9,12 @@ import (
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
-// maxSchemaFields limits the fields that one schema lists before it stops expanding nested messages.
-// Schemas have no references, so messages that share types would otherwise grow exponentially.
+// maxSchemaFields limits the fields that an expanded schema lists. Messages that share types would otherwise make it
+// grow exponentially.
 const maxSchemaFields = 2000
 
-func (adapter) Schema(x any, input bool) *jsonschema.Schema {
-	b := schemaBuilder{input: input}
+func (adapter) Schema(x any, input, expanded bool) *jsonschema.Schema {
+	b := schemaBuilder{input: input, expanded: expanded, described: make(map[protoreflect.FullName]bool)}
 	if enum, ok := x.(protoreflect.Enum); ok {
 		if !input {
 			return &jsonschema.Schema{Type: "integer"} // outside a message
@@ -32,9 +31,9 @@ func (adapter) Schema(x any, input bool) *jsonschema.Schema {
 // schemaBuilder derives schemas from descriptors. Objects are open and require only the required fields
 // of proto2, because either side may have a newer version of a message.
 type schemaBuilder struct {
-	input  bool
-	stack  []protoreflect.FullName // enclosing messages, to detect recursion
-	fields int                     // listed so far
+	input, expanded bool
+	described       map[protoreflect.FullName]bool // if expanded, only the enclosing messages
+	fields          int                            // listed so far
 }
 
 // withKeyword sets a keyword of s that describes the wire format, and returns s.
@@ -63,11 +62,11 @@ func (b *schemaBuilder) content(d protoreflect.MessageDescriptor) *jsonschema.Sc
 		return wellKnownSchema(d.Name())
 	}
 	s := &jsonschema.Schema{Type: "object", Title: string(d.FullName())}
-	if b.fields >= maxSchemaFields || slices.Contains(b.stack, d.FullName()) {
+	if b.described[d.FullName()] || b.expanded && b.fields >= maxSchemaFields {
 		return s
 	}
-	b.stack = append(b.stack, d.FullName())
-	defer func() { b.stack = b.stack[:len(b.stack)-1] }()
+	b.described[d.FullName()] = true
+	defer func() { b.described[d.FullName()] = !b.expanded }()
 	fields := d.Fields()
 	b.fields += fields.Len()
 	s.Properties = make(map[string]*jsonschema.Schema, fields.Len())

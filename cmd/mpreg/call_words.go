@@ -63,6 +63,6 @@ func (c *callCommand) lookUp(ctx context.Context) []contract.Description {
 	defer client.Close()
 	ask := client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue))
 	list, _ := mpreg.Call[[]contract.Description](ctx, ask, "mpreg.describe", c.Fun) // the call reports what is wrong
-	contract.Resolve(list, (*contract.Description).Schemas)
+	contract.Resolve(list)
 	return list
 }

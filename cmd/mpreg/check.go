@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"github.com/mpreg/mpreg"
-	"github.com/mpreg/mpreg/cmd/mpreg/internal/baseline"
 	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
+	"github.com/mpreg/mpreg/internal/baseline"          //nolint:depguard // shares its file with mpregtest.CheckContract
 	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
 )
 
@@ -20,7 +20,7 @@ type checkCommand struct {
 	File string `arg:"" placeholder:"FILE" help:"Saved description of the functions, or - for standard input (with --save, standard output)."`
 	Save bool   `help:"Write the description of the cluster's functions to FILE instead of checking it."`
 
-	Binary bool `help:"Compare protobuf messages by field numbers and wire types, for callers that use the binary codec."`
+	Binary bool `help:"Allow changes to protobuf messages that break only JSON and CBOR, because all callers use the binary codec."`
 }
 
 // Help shows an example.
@@ -55,7 +55,7 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 	if c.Binary {
 		saved.UseBinary()
 	}
-	reports, unchecked, err := c.describe(ctx, func(name string) bool { return saved[name] != nil })
+	reports, unchecked, err := c.describe(ctx, func(name string) bool { return saved.Functions[name] != nil })
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (c *checkCommand) Run(ctx context.Context, std stdio) error {
 	if err != nil {
 		return err
 	}
-	summary := fmt.Sprintf("no breaking changes in %s on %s", screen.Counted(len(saved), "function"), screen.Counted(len(reports), "node"))
+	summary := fmt.Sprintf("no breaking changes in %s on %s", screen.Counted(len(saved.Functions), "function"), screen.Counted(len(reports), "node"))
 	if err := c.write(std.out, breaking, unchecked, summary); err != nil {
 		return err
 	}

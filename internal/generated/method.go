@@ -22,8 +22,9 @@ type Method struct {
 	Form   *Form
 	Hidden bool
 
-	// Changes reports whether changes to any argument return to the caller.
-	Changes bool
+	// Changes reports whether changes to any argument return to the caller, and Changeable has the indexes of those.
+	Changes    bool
+	Changeable []int
 
 	// RefusesOutdated reports whether callers of the previous release must be refused; see outdated.go.
 	RefusesOutdated bool

@@ -1,75 +1,126 @@
 package gofunc
 
 import (
+	"fmt"
 	"reflect"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"github.com/google/jsonschema-go/jsonschema"
+
+	"github.com/mpreg/mpreg/internal/hook/protohook"
+	"github.com/mpreg/mpreg/internal/schemadefs"
 )
 
-// structIDKeyword has the same number in the description of a struct and in its repeats. Package contract follows it.
-// $ref would break OpenAPI documents, which embed the schemas of other nodes.
-const structIDKeyword = "x-struct-id"
-
-// sharedStructs describes each struct of a schema once, at its least depth. Elsewhere it is an object with any
-// fields, which is true for every reader of the schema. A nil *sharedStructs shares nothing.
+// sharedStructs describes each struct of a schema once: in its place if it has only one, and otherwise in "$defs".
+// Described in every place, ten structs that refer to each other would have ten million fields.
 type sharedStructs struct {
-	first map[reflect.Type]*occurrence
-	queue []*occurrence // in the order of their IDs
+	byKey map[any]*sharedStruct
+	queue []*sharedStruct // in the order of their first places
 }
 
-// An occurrence is the place in a schema that describes a struct.
-type occurrence struct {
-	typ    reflect.Type
-	id     int
-	schema *jsonschema.Schema
+// A sharedStruct is a struct or a protobuf message, and the places that have it.
+type sharedStruct struct {
+	name     string // empty if the type has none
+	describe func() *jsonschema.Schema
+	places   []*jsonschema.Schema
 }
 
-// add records schema as the first occurrence of t, and returns it. If it has no properties, describeAll adds them.
-func (s *sharedStructs) add(t reflect.Type, schema *jsonschema.Schema) *jsonschema.Schema {
-	if s != nil {
-		s.first[t] = &occurrence{t, len(s.queue) + 1, schema}
-		s.queue = append(s.queue, s.first[t])
+// add records a place of the struct with the given key, and returns it. describe may be nil.
+func (s *sharedStructs) add(key any, name string, place *jsonschema.Schema, describe func() *jsonschema.Schema) *jsonschema.Schema {
+	shared := s.byKey[key]
+	if shared == nil {
+		shared = &sharedStruct{name: name}
+		s.byKey[key] = shared
 	}
-	return schema
+	if shared.describe == nil && describe != nil {
+		shared.describe = describe
+		s.queue = append(s.queue, shared)
+	}
+	shared.places = append(shared.places, place)
+	return place
 }
 
-// repeat returns the schema for another occurrence of t, or nil if this is the first.
-func (s *sharedStructs) repeat(t reflect.Type) *jsonschema.Schema {
-	if s == nil || s.first[t] == nil {
+// addMessages adds the protobuf messages in place, which may be nil, and returns it. Only the first place of each
+// has its fields.
+func (s *sharedStructs) addMessages(place *jsonschema.Schema) *jsonschema.Schema {
+	if place == nil {
 		return nil
 	}
-	first := s.first[t]
-	if first.schema.Title == "" {
-		first.schema.Title, _, _ = strings.Cut(t.Name(), "[") // type arguments can be very long
+	if fields := *place; place.Extra[protohook.KindKeyword] == "message" {
+		var describe func() *jsonschema.Schema
+		if fields.Properties != nil {
+			describe = func() *jsonschema.Schema {
+				return &jsonschema.Schema{Properties: fields.Properties, PropertyOrder: fields.PropertyOrder, Required: fields.Required}
+			}
+		}
+		place.Properties, place.PropertyOrder, place.Required = nil, nil, nil
+		s.add(place.Title, place.Title, place, describe)
+		for _, key := range fields.PropertyOrder {
+			s.addMessages(fields.Properties[key])
+		}
 	}
-	first.schema.Extra = map[string]any{structIDKeyword: first.id}
-	return &jsonschema.Schema{Type: "object", Title: first.schema.Title, Extra: first.schema.Extra}
+	s.addMessages(place.Items)
+	s.addMessages(place.AdditionalProperties)
+	return place
 }
 
-// describeAll adds the fields that object lists to each first occurrence, including those that object adds.
-func (s *sharedStructs) describeAll(object func(reflect.Type) *jsonschema.Schema) {
-	for i := 0; i < len(s.queue); i++ { //nolint:intrange // the queue grows
-		first := s.queue[i].schema
-		if first.Properties != nil {
+// complete describes the structs of root, including those that their descriptions add, and returns root. A description has
+// no type, because each place says whether it allows null.
+func (s *sharedStructs) complete(root *jsonschema.Schema) *jsonschema.Schema {
+	var bodies []*jsonschema.Schema
+	for len(bodies) < len(s.queue) {
+		bodies = append(bodies, s.queue[len(bodies)].describe())
+	}
+	defs := make(map[string]*jsonschema.Schema)
+	for i, shared := range s.queue {
+		body := bodies[i]
+		if len(shared.places) == 1 {
+			place := shared.places[0]
+			place.Properties, place.PropertyOrder = body.Properties, body.PropertyOrder
+			place.Required, place.AdditionalProperties = body.Required, body.AdditionalProperties
+			annotate(place, schemadefs.NameKeyword, shared.name)
 			continue
 		}
-		full := object(s.queue[i].typ)
-		first.Properties = full.Properties
-		first.PropertyOrder = full.PropertyOrder
-		first.Required = full.Required
-		first.AdditionalProperties = full.AdditionalProperties
+		name, _, _ := strings.Cut(shared.name, "[")
+		name = schemadefs.Identifier(name[strings.LastIndexByte(name, '.')+1:])
+		if defs[name] != nil {
+			name += "_" + strconv.Itoa(i)
+		}
+		defs[name] = annotate(body, schemadefs.NameKeyword, shared.name)
+		for _, place := range shared.places {
+			place.Ref = schemadefs.Prefix + name
+		}
 	}
+	if len(defs) > 0 {
+		root.Defs = defs
+	}
+	return root
 }
 
-// countFields returns the number of fields in the schema of a message, which may be nil.
-func countFields(s *jsonschema.Schema) int {
-	if s == nil {
-		return 0
+// annotate sets a keyword of s that JSON Schema does not define, unless value is empty. It returns s.
+func annotate(s *jsonschema.Schema, keyword, value string) *jsonschema.Schema {
+	if value != "" {
+		if s.Extra == nil {
+			s.Extra = make(map[string]any)
+		}
+		s.Extra[keyword] = value
 	}
-	n := len(s.Properties) + countFields(s.Items) + countFields(s.AdditionalProperties)
-	for _, property := range s.Properties {
-		n += countFields(property)
+	return s
+}
+
+// qualifiers matches the packages in the name of a generic type, and the numbers of local types.
+var qualifiers = regexp.MustCompile(`[^][*,() ]*\.|·\d+`)
+
+// bareName returns the name of t without any package, so that it survives a move. It is empty if t has no name.
+func bareName(t reflect.Type) string { return qualifiers.ReplaceAllString(t.Name(), "") }
+
+// structName returns a name such as shop.Page[Order], or "" if t has none.
+func structName(t reflect.Type) string {
+	if t.Name() == "" {
+		return ""
 	}
-	return n
+	pkg := strings.TrimSuffix(t.String(), t.Name())
+	return fmt.Sprintf("%s%.80s", pkg, bareName(t)) // type arguments can be very long
 }

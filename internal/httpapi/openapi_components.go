@@ -8,10 +8,9 @@ const apiDescription = "An HTTP header " + headerPrefix + "NAME reaches the func
 	"The query parameter each, such as each=shard=*, calls a function once per shard. The operations omit it " +
 	"because it makes the result a list; a generated client uses at_each in POST " + pathRun + " instead."
 
-// components holds the parts of the document that operations refer to.
+// components holds the parts of the document that operations refer to, except for the schemas.
 var components = object{
 	"parameters": queryParameters,
-	"schemas":    object{"Error": errorSchema, "Envelope": envelopeSchema},
 	"responses": object{"Error": object{
 		"description": "The call failed. The executed field reports whether the function may have run.",
 		"content":     object{typeJSON: object{"schema": object{"$ref": "#/components/schemas/Error"}}},

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -29,6 +30,7 @@ type lookup struct {
 	name   string
 	listed []listedOffer
 	offers []description // empty if the function was withdrawn or is hidden from the caller
+	locs   []string      // of all offers; see nameTypes
 	err    *rpcerr.Error
 	done   bool
 }
@@ -37,6 +39,8 @@ type lookup struct {
 type description struct {
 	contract.Description
 	Doc string `json:"doc"`
+
+	fields json.RawMessage // the struct that Keywords refers to, if any; see nameTypes
 }
 
 // An offerKey identifies an offer of one function.
@@ -160,7 +164,7 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 func (c *httpCall) callDescribe(ctx context.Context, node, name string) ([]description, *rpcerr.Error) {
 	request := &wire.Request{Node: node, EndToEnd: wire.EndToEnd{Headers: wire.Headers{contract.SharedHeader: contract.SharedValue}}}
 	list, e := callBuiltin[[]description](ctx, c, request, "mpreg.describe", name)
-	contract.Resolve(list, (*description).Schemas)
+	contract.Resolve(list)
 	return list, e
 }
 

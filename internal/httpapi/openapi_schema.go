@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,13 +13,17 @@ import (
 
 // portable rewrites a JSON Schema into an equivalent one that client generators read correctly.
 func portable(schema json.RawMessage) any {
-	decoder := json.NewDecoder(bytes.NewReader(schema))
-	decoder.UseNumber()
 	var tree any
-	if decoder.Decode(&tree) != nil || tree == true {
+	if decodeSchema(schema, &tree) != nil || tree == true {
 		return object{}
 	}
 	return portableTree(tree)
+}
+
+func decodeSchema(schema json.RawMessage, dst any) error {
+	decoder := json.NewDecoder(bytes.NewReader(schema))
+	decoder.UseNumber()
+	return decoder.Decode(dst)
 }
 
 func portableTree(tree any) any {
@@ -29,7 +34,12 @@ func portableTree(tree any) any {
 	if !ok {
 		return tree
 	}
-	delete(s, gofunc.KeywordMark)
+	for _, keyword := range gofunc.OwnKeywords {
+		delete(s, keyword)
+	}
+	if ref, ok := s["$ref"].(string); ok {
+		return portableReference(s, schemasPrefix+path.Base(ref))
+	}
 	if isUint64(s) { // before the validation rules add their own bounds
 		s["format"] = "uint64" // or else the generated type is signed
 	}
@@ -42,6 +52,16 @@ func portableTree(tree any) any {
 	case hasType(s, "number") && s["format"] == nil:
 		s["format"] = "double" // or else it has 32 bits
 	}
+	return s
+}
+
+// portableReference makes s refer to a component. Generators ignore a type beside a reference.
+func portableReference(s map[string]any, ref string) any {
+	if s["$ref"] = ref; hasType(s, "null") {
+		s["anyOf"] = []any{object{"$ref": ref}, object{"type": "null"}}
+		delete(s, "$ref")
+	}
+	delete(s, "type")
 	return s
 }
 

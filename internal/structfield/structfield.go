@@ -25,6 +25,12 @@ type Field struct {
 // Optional reports whether the field may be absent from an encoded object.
 func (f *Field) Optional() bool { return f.OmitEmpty || f.OmitZero || f.ByPointer }
 
+// IsList reports whether CBOR writes the struct t as an array of its fields.
+func IsList(t reflect.Type) bool {
+	f, ok := t.FieldByName("_")
+	return ok && strings.Contains(f.Tag.Get("cbor"), "toarray")
+}
+
 // fieldLists caches Of by codec: reflect.Type → []Field.
 var fieldLists [2]sync.Map
 

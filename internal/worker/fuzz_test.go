@@ -47,11 +47,11 @@ func FuzzSchemas(f *testing.F) {
 			t.Fatalf("%d bytes of schemas were charged as %d", size, charged)
 		}
 		d := &contract.Description{Params: s.Params, Variadic: s.Variadic, Keywords: s.Keywords, Result: s.Result, Stream: stream, Worker: true}
-		saved, err := contract.FromDescription(d)
+		saved, err := contract.FromDescription(d, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if differences := saved.Compare(d); len(differences) > 0 {
+		if differences := saved.Compare(d).Differences; len(differences) > 0 {
 			t.Fatalf("the function differs from itself: %q", differences)
 		}
 	})

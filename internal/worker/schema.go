@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/mpreg/mpreg/internal/schemadefs"
 )
 
 // maxSchemaDepth limits the nesting of a schema, including its references. A deeper part is replaced by {}, which
@@ -18,7 +20,7 @@ const maxSchemaDepth = 32
 
 var errSchemaSize = errors.New("it is too large once its references are resolved")
 
-// A schemaCleaner rewrites a worker's JSON Schemas into the form that nodes generate for Go types, so that tools that
+// A schemaCleaner rewrites a worker's JSON Schemas into a plain form, so that tools that
 // read function descriptions need to understand only that form. A clean schema has its references ("$ref") inlined, has
 // no unknown keywords, and has a value of the right type for each keyword.
 //
@@ -89,8 +91,7 @@ func (c *schemaCleaner) cleanSubschema(x any, depth int) (any, error) {
 }
 
 // resolveRef returns the clean keywords of the schema that in["$ref"] points to. The result is empty, and so allows any
-// value, if there is no reference, or if the reference is recursive or points to another document. The schemas of
-// recursive Go types are cut off in the same way.
+// value, if there is no reference, or if the reference is recursive or points to another document.
 func (c *schemaCleaner) resolveRef(in map[string]any, depth int) (map[string]any, error) {
 	out := make(map[string]any)
 	ref, _ := in["$ref"].(string)
@@ -191,7 +192,7 @@ func checkKeyword(name string, value any) (valid, known bool) {
 		valid = true
 	case "enum", "examples":
 		valid = isList
-	case "title", "description", "format", "pattern", "contentEncoding", "contentMediaType":
+	case "title", "description", "format", "pattern", "contentEncoding", "contentMediaType", schemadefs.NameKeyword:
 		valid = isString(value)
 	case "type":
 		valid = isTypeName(value) || (len(list) > 0 && all(list, isTypeName))

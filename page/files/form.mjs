@@ -5,6 +5,8 @@ import { formatJSON, parseJSON } from "./json.mjs";
 import { Keywords } from "./mpreg.mjs";
 
 const typeOf = (schema) => [schema?.type ?? schema?.anyOf?.flatMap((s) => s.type ?? "any") ?? []].flat().filter((t) => t !== "null");
+// The structs that have several places in a schema are described in its $defs.
+const fieldsOf = (schema, defs) => Object.entries((defs?.[schema?.$ref?.split("/").at(-1)] ?? schema)?.properties ?? {});
 const withDefault = (type, schema) => [type, (schema?.default ?? null) === null ? "" : `default ${formatJSON(schema.default)}`].filter(Boolean).join(", ");
 
 /**
@@ -16,7 +18,7 @@ export function argumentForm({ params, variadic, keywords, signature, worker }, 
   const fields = [];
   const types = worker ? params.map((schema) => typeOf(schema).join(" or ")) : /^\((.*?)\)(?: |$)/.exec(signature)?.[1].split(", ") ?? [];
   const positional = (keywords && !worker ? params.slice(0, variadic ? undefined : -1) : params).slice(0, variadic ? -1 : undefined);
-  const offered = Object.entries(keywords?.properties ?? {}).filter(([name]) => !worker || !positional.some((p) => p?.title === name));
+  const offered = fieldsOf(keywords, keywords?.$defs).filter(([name]) => !worker || !positional.some((p) => p?.title === name));
   positional.forEach((schema, i) => {
     fields.push(argument(((worker || schema?.["x-keyword"]) && schema?.title) || `args[${i}]`, withDefault(types.length === params.length ? types[i] : "", schema), schema, schema?.default === undefined));
   });
@@ -112,11 +114,12 @@ function json(name, input, required) {
 
 /** Returns JSON text that shows the shape of a value with this schema. */
 function sample(schema) {
-  const value = (s, depth) => {
+  const value = (s, depth, within = []) => {
+    if (s?.$ref && within.includes(s.$ref)) return null;
     if (s?.enum) return s.enum[0];
     const [kind] = typeOf(s);
     if (kind === "object") {
-      return Object.fromEntries(depth > 3 ? [] : Object.entries(s.properties ?? {}).map(([key, part]) => [key, value(part, depth + 1)]));
+      return Object.fromEntries(depth > 3 ? [] : fieldsOf(s, schema.$defs).map(([key, part]) => [key, value(part, depth + 1, [...within, s.$ref])]));
     }
     return { array: [], string: "", integer: 0, number: 0, boolean: false }[kind] ?? null;
   };

@@ -82,7 +82,7 @@ func TestDescribe(t *testing.T) {
 		t.Errorf("keywords: %v", d.Keywords)
 	}
 	properties, _ := keywords["properties"].(map[string]any)
-	if len(properties) != 3 || jsonText(t, properties["lr"]) != `{"description":"the learning rate","type":"number"}` ||
+	if len(properties) != 3 || jsonText(t, properties["lr"]) != `{"description":"the learning rate","type":"number","x-rules":"gt=0"}` ||
 		jsonText(t, properties["steps"]) != `{"type":"integer"}` {
 		t.Errorf("properties: %v", properties)
 	}
@@ -93,16 +93,18 @@ func TestDescribe(t *testing.T) {
 	if d := describe("free")[0]; jsonText(t, d.Params[0]) != `true` || jsonText(t, d.Keywords) != `{"type":"object"}` || jsonText(t, d.Result) != `true` {
 		t.Errorf("anything: %+v", d)
 	}
-	if d := describe("tree")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"optional","properties":{"Next":true},"type":["null","object"]}]` ||
-		jsonText(t, d.Keywords) != `{"additionalProperties":false,"properties":{"Next":{"properties":{"Next":true},"type":["null","object"]}},"type":"object"}` {
+	const next = `"properties":{"Next":{"$ref":"#/$defs/List","type":["null","object"]}}`
+	const defs = `"$defs":{"List":{` + next + `,"x-struct":"mpreg_test.list"}}`
+	if d := describe("tree")[0]; jsonText(t, d.Params) != `[{`+defs+`,"$ref":"#/$defs/List","default":{},"description":"optional","type":["null","object"]}]` ||
+		jsonText(t, d.Keywords) != `{`+defs+`,"additionalProperties":false,`+next+`,"type":"object","x-struct":"mpreg_test.list"}` {
 		t.Errorf("a recursive type: %+v", d)
 	}
 	if d := describe("time")[0]; jsonText(t, d.Params) != `[{"format":"date-time","type":"string"}]` || d.Keywords != nil ||
 		jsonText(t, d.Result) != `{"type":["null","string"]}` {
 		t.Errorf("a time: %+v", d)
 	}
-	if d := describe("marshals")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"optional","properties":{"IP":{"type":"string"},"N":{"type":"integer"}},"type":"object"}]` ||
-		jsonText(t, d.Result) != `{"type":"string"}` {
+	if d := describe("marshals")[0]; jsonText(t, d.Params) != `[{"default":{},"description":"optional","properties":{"IP":{"type":"string","x-form":"Addr"},"N":{"type":"integer"}},"type":"object"}]` ||
+		jsonText(t, d.Result) != `{"type":"string","x-form":"Addr"}` {
 		t.Errorf("a type that writes itself: %s %s", d.Params, d.Result)
 	}
 	if d := describe("echos")[0]; !d.Variadic || !d.Idempotent || d.Doc == "" || jsonText(t, d.Params) != `[true]` {
@@ -160,8 +162,10 @@ func TestDescribeRequired(t *testing.T) {
 	testkit.Must(t, r.Register("free", func(free) {}))
 	testkit.Must(t, r.Register("strict", func(strict) {}))
 	for name, want := range map[string]string{
-		"free":   `{"default":{},"description":"optional","properties":{"rate":{"allOf":[{"maximum":1}],"type":"number"}},"type":"object"}`,
-		"strict": `{"properties":{"rate":{"allOf":[{"maximum":1}],"type":"number"}},"required":["rate"],"type":"object"}`,
+		"free":   `{"default":{},"description":"optional","properties":{"rate":{"allOf":[{"maximum":1}],"type":"number","x-rules":"lte=1"}},` +
+			`"type":"object","x-struct":"mpreg_test.free"}`,
+		"strict": `{"properties":{"rate":{"allOf":[{"maximum":1}],"type":"number","x-rules":"required,lte=1"}},"required":["rate"],` +
+			`"type":"object","x-struct":"mpreg_test.strict"}`,
 	} {
 		var schema any
 		testkit.Must(t, json.Unmarshal(r.Describe(name)[0].Params[0], &schema))

@@ -94,7 +94,7 @@ func TestStreamDescribed(t *testing.T) {
 	testkit.Must(t, r.Register("rows", func() iter.Seq2[row, error] { return nil }))
 	testkit.Must(t, r.Register("list", func() []row { return nil }))
 	rows, list := r.Describe("rows")[0], r.Describe("list")[0]
-	want := `{"type":"object","properties":{"id":{"type":"integer"}},"required":["id"],"additionalProperties":false}`
+	want := `{"type":"object","properties":{"id":{"type":"integer"}},"required":["id"],"additionalProperties":false,"x-struct":"mpreg_test.row"}`
 	if diff := cmp.Diff(want, string(rows.Result)); diff != "" {
 		t.Errorf("the schema (-want +got):\n%s", diff)
 	}

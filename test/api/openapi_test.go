@@ -55,18 +55,20 @@ func TestOpenAPI(t *testing.T) {
 			}
 		}
 	}
-	response := get(t, s.HTTP(), "/openapi.json")
-	testkit.Must(t, json.NewDecoder(response.Body).Decode(&document))
+	text, defs := withDefs(t, fetchText(t, s, "GET", "/openapi.json", "", ""))
+	testkit.Must(t, json.Unmarshal(text, &document))
 	const seed = 7
 	random := rand.New(rand.NewPCG(seed, seed))
 	for path, item := range document.Paths {
 		if path == "/run" || path == "/call/broke" || path == "/call/where" { // one takes names of functions, one always fails, one needs a loc
 			continue
 		}
-		result, err := item.Post.Responses["200"].Content["application/json"].Schema.Resolve(nil)
+		schema := item.Post.Responses["200"].Content["application/json"].Schema
+		schema.Defs = defs
+		result, err := schema.Resolve(nil)
 		testkit.Must(t, err)
 		for range 50 {
-			body, err := json.Marshal(sample(random, item.Post.RequestBody.Content["application/json"].Schema))
+			body, err := json.Marshal(sample(random, defs, item.Post.RequestBody.Content["application/json"].Schema))
 			testkit.Must(t, err)
 			got := posted(t, s.URL(), path, string(body))
 			var value any
@@ -84,10 +86,24 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
+// withDefs returns an OpenAPI document whose schemas refer to its components as "$defs", and those components.
+func withDefs(t *testing.T, document string) ([]byte, map[string]*jsonschema.Schema) {
+	t.Helper()
+	text := []byte(strings.ReplaceAll(document, "#/components/schemas/", "#/$defs/"))
+	var parts struct {
+		Components struct{ Schemas map[string]*jsonschema.Schema }
+	}
+	testkit.Must(t, json.Unmarshal(text, &parts))
+	return text, parts.Components.Schemas
+}
+
 // sample returns a value that fits a schema.
-func sample(r *rand.Rand, s *jsonschema.Schema) any {
+func sample(r *rand.Rand, defs map[string]*jsonschema.Schema, s *jsonschema.Schema) any {
+	if s.Ref != "" {
+		s = defs[strings.TrimPrefix(s.Ref, "#/$defs/")]
+	}
 	if len(s.AnyOf) > 0 {
-		return sample(r, s.AnyOf[r.IntN(len(s.AnyOf))])
+		return sample(r, defs, s.AnyOf[r.IntN(len(s.AnyOf))])
 	}
 	kinds := s.Types
 	if s.Type != "" {
@@ -116,23 +132,23 @@ func sample(r *rand.Rand, s *jsonschema.Schema) any {
 		}
 		return strings.Repeat("é", r.IntN(5))
 	case "array":
-		return sampleList(r, s)
+		return sampleList(r, defs, s)
 	case "object":
 		object := map[string]any{}
 		for key, property := range s.Properties {
 			if slices.Contains(s.Required, key) || r.IntN(4) > 0 {
-				object[key] = sample(r, property)
+				object[key] = sample(r, defs, property)
 			}
 		}
 		if len(s.Properties) == 0 && s.AdditionalProperties != nil {
-			object["key"] = sample(r, s.AdditionalProperties)
+			object["key"] = sample(r, defs, s.AdditionalProperties)
 		}
 		return object
 	}
 	return nil
 }
 
-func sampleList(r *rand.Rand, s *jsonschema.Schema) []any {
+func sampleList(r *rand.Rand, defs map[string]*jsonschema.Schema, s *jsonschema.Schema) []any {
 	least, most := 0, len(s.PrefixItems)
 	if s.MinItems != nil {
 		least = *s.MinItems
@@ -146,9 +162,9 @@ func sampleList(r *rand.Rand, s *jsonschema.Schema) []any {
 	list := make([]any, least+r.IntN(most-least+1))
 	for i := range list {
 		if i < len(s.PrefixItems) {
-			list[i] = sample(r, s.PrefixItems[i])
+			list[i] = sample(r, defs, s.PrefixItems[i])
 		} else {
-			list[i] = sample(r, s.Items)
+			list[i] = sample(r, defs, s.Items)
 		}
 	}
 	return list

@@ -236,7 +236,8 @@ func TestParamsInOpenAPI(t *testing.T) {
 			}
 		}
 	}
-	if err := json.Unmarshal([]byte(fetchText(t, s, "GET", "/openapi.json", "", "")), &doc); err != nil {
+	text, defs := withDefs(t, fetchText(t, s, "GET", "/openapi.json", "", ""))
+	if err := json.Unmarshal(text, &doc); err != nil {
 		t.Fatal(err)
 	}
 	for fn, bodies := range map[string][]string{
@@ -247,6 +248,7 @@ func TestParamsInOpenAPI(t *testing.T) {
 		"join":     {`{"sep":"-"}`, `{"sep":"-","parts":["a"]}`, `{"sep":"-","parts":"a"}`},
 	} {
 		schema := doc.Paths["/call/"+fn].Post.RequestBody.Content["application/json"].Schema
+		schema.Defs = defs
 		resolved, err := schema.Resolve(nil)
 		if err != nil {
 			t.Fatal(err)

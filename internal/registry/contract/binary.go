@@ -31,8 +31,8 @@ var widenings = map[string][]string{
 
 func widens(sent, taken string) bool { return sent == taken || slices.Contains(widenings[sent], taken) }
 
-// UseBinary makes c a contract of callers that use the binary protobuf codec.
-func (c *Contract) UseBinary() { c.binary = true }
+// UseBinary makes c a contract of callers that all use the binary protobuf codec.
+func (c *Contract) UseBinary() { c.codecs = []bool{true} }
 
 // inWireFormat reports whether a value travels from sent to taken by protobuf's rules. A baseline in the first format has
 // no wire forms, so names decide there.
@@ -53,8 +53,8 @@ func (c *comparison) compareWire(path string, sent, taken *schema) {
 		c.compareValue(path+"[]", sent.Additional, taken.Additional, true)
 	case !widens(sent.wire.kind, taken.wire.kind):
 		c.mismatch(path, sent.wire.kind, taken.wire.kind)
-	case sent.Properties != nil && taken.Properties != nil: // a recursive message is described once
-		c.compareFields(path, sent, taken)
+	case sent.described().Properties != nil && taken.described().Properties != nil: // a stored baseline may lack them
+		c.descend(path, sent, taken)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 type Cache struct {
 	schemas     schemaSet
 	contracts   map[Type]*Contract
-	differences map[match][]Difference
+	differences map[match]Comparison
 }
 
 // A Type is equal for descriptions that differ at most in name and locs. It is specific to a [Cache].
@@ -20,6 +20,7 @@ type Type struct {
 	params                   string // the IDs of their schemas
 	keywords, result         int
 	variadic, stream, worker bool
+	detailed                 bool
 }
 
 // A match is a contract and the type of a provider.
@@ -36,17 +37,17 @@ func (c *Cache) TypeOf(d *Description) Type {
 	}
 	return Type{
 		signature: d.Signature, params: fmt.Sprint(params), keywords: c.schemas.id(d.Keywords), result: c.schemas.id(d.Result),
-		variadic: d.Variadic, stream: d.Stream, worker: d.Worker,
+		variadic: d.Variadic, stream: d.Stream, worker: d.Worker, detailed: d.Detailed,
 	}
 }
 
-// FromDescription is like the function [FromDescription].
-func (c *Cache) FromDescription(d *Description) (*Contract, error) {
+// FromDescription is like the function [FromDescription]. defs must be the same in each call.
+func (c *Cache) FromDescription(d *Description, defs Defs) (*Contract, error) {
 	t := c.TypeOf(d)
 	if known := c.contracts[t]; known != nil {
 		return known, nil
 	}
-	parsed, err := FromDescription(d)
+	parsed, err := FromDescription(d, defs)
 	if err != nil {
 		return nil, err
 	}
@@ -58,12 +59,12 @@ func (c *Cache) FromDescription(d *Description) (*Contract, error) {
 }
 
 // Compare is like [Contract.Compare]. The result must not be modified.
-func (c *Cache) Compare(want *Contract, provider *Description) []Difference {
+func (c *Cache) Compare(want *Contract, provider *Description) Comparison {
 	key := match{want, c.TypeOf(provider)}
 	list, ok := c.differences[key]
 	if !ok {
 		if c.differences == nil {
-			c.differences = make(map[match][]Difference)
+			c.differences = make(map[match]Comparison)
 		}
 		list = want.Compare(provider)
 		c.differences[key] = list

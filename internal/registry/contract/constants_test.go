@@ -35,11 +35,11 @@ func TestSavedConstants(t *testing.T) {
 		},
 		"renamed": {saved, `{"x.com/shop.Stage":{"Packed":"0","Shipped":"1"}}`, ""},
 	} {
-		want, err := contract.FromDescription(describe(c.saved))
+		want, err := contract.FromDescription(describe(c.saved), nil)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if got := fmt.Sprint(want.Compare(describe(c.running))); got != "["+c.want+"]" {
+		if got := fmt.Sprint(want.Compare(describe(c.running)).Differences); got != "["+c.want+"]" {
 			t.Errorf("%s: got %s, want [%s]", name, got, c.want)
 		}
 	}

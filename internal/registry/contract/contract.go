@@ -8,6 +8,7 @@ package contract
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,12 +27,50 @@ type Description struct {
 	Result    json.RawMessage   `json:"result"`
 	Stream    bool              `json:"stream,omitempty"`
 	Worker    bool              `json:"worker,omitempty"`
+	Extension
+}
+
+// An Extension is what mpreg.describe adds to a description for a request with [SharedHeader].
+type Extension struct {
+	Detailed bool            `json:"detailed,omitempty"` // the schemas have the keywords of [details] wherever they apply
+	Errors   json.RawMessage `json:"errors,omitempty"`   // those that the provider's program has registered: a list of [Error]
+}
+
+// An Error is a registered error.
+type Error struct {
+	Code    int             `json:"code"`
+	Package string          `json:"package"`
+	Name    string          `json:"name"`
+	Data    json.RawMessage `json:"data,omitempty"` // the schema of a type
+}
+
+// ErrorsOf returns the errors in the given values of [Extension.Errors], sorted and each once.
+func ErrorsOf(lists []json.RawMessage) (all []Error) {
+	var seen schemaSet
+	for _, data := range lists {
+		var list []Error
+		if known := len(seen.byText); seen.id(data) == known && json.Unmarshal(data, &list) == nil {
+			all = append(all, list...)
+		}
+	}
+	compare := func(a, b Error) int {
+		return cmp.Or(cmp.Compare(a.Code, b.Code), cmp.Compare(a.Package, b.Package), cmp.Compare(a.Name, b.Name), bytes.Compare(a.Data, b.Data))
+	}
+	slices.SortFunc(all, compare)
+	return slices.CompactFunc(all, func(a, b Error) bool { return compare(a, b) == 0 })
+}
+
+// An Addition is a field that a provider has, and its callers lack.
+type Addition struct {
+	Struct, Key string
+	Field       string // as in [Difference]
+	InArgument  bool
 }
 
 // TakesReader reports whether parameter i is an io.Reader, or a worker's stream of bytes.
 func (d *Description) TakesReader(i int) bool {
 	if d.Worker && i < len(d.Params) {
-		s, err := parseSchema(d.Params[i])
+		s, err := parseSchema(d.Params[i], nil)
 		return err == nil && s.input == inputBytes
 	}
 	types := paramTypes(d.Signature)
@@ -59,7 +98,7 @@ type Contract struct {
 	// everything that the description promised. Otherwise they use one Go type.
 	saved bool
 
-	binary bool // the callers use the binary protobuf codec
+	codecs []bool // for each codec of the callers, whether it is the binary protobuf codec
 }
 
 // signature is a parsed Description.
@@ -73,7 +112,9 @@ type signature struct {
 	names    []string // of the parameters that take a keyword
 	untyped  bool     // a worker's function, whose types are unknown
 	worker   bool
-	named    *schema // of a worker's function: its keyword arguments, or nil
+	detailed bool
+	goTypes  []string // of the parameters
+	named    *schema  // of a worker's function: its keyword arguments, or nil
 
 	// anyFloat is set if a plain number may be a float32, as in a stored baseline whose numbers have no formats.
 	anyFloat bool
@@ -84,31 +125,31 @@ type param struct {
 	noStream bool // known not to be an input stream
 }
 
-// FromDescription returns the contract of all callers that conform to d.
-func FromDescription(d *Description) (*Contract, error) {
-	s, err := parseSignature(d)
-	return &Contract{signature: s, saved: true}, err
+// FromDescription returns the contract of all callers that conform to d, whose schemas may refer to defs.
+func FromDescription(d *Description, defs Defs) (*Contract, error) {
+	s, err := parseSignature(d, defs)
+	return &Contract{signature: s, saved: true, codecs: []bool{false, true}}, err
 }
 
-func parseSignature(d *Description) (signature, error) {
+func parseSignature(d *Description, defs Defs) (signature, error) {
 	s := signature{variadic: d.Variadic, keywords: isSchema(d.Keywords), stream: d.Stream, minArgs: len(d.Params)}
 	s.untyped = s.variadic && s.keywords && (!d.Worker || len(d.Params) == 1) // no Go function is both
-	s.worker = d.Worker
+	s.worker, s.detailed = d.Worker, d.Detailed && !d.Worker
 	s.names = d.ParamKeywords()
 	hasFormat := func(data json.RawMessage) bool { return bytes.Contains(data, []byte(`"`+formatFloat32+`"`)) }
-	s.anyFloat = strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
-	goTypes := paramTypes(d.Signature)
+	s.anyFloat = !s.detailed && defs == nil && strings.Contains(d.Signature, "float32") && !slices.ContainsFunc(d.Params, hasFormat) && !hasFormat(d.Result)
+	s.goTypes = paramTypes(d.Signature)
 	for i, data := range d.Params {
-		parsed, err := parseSchema(data)
+		parsed, err := parseSchema(data, defs)
 		if err != nil {
 			return s, fmt.Errorf("invalid schema for args[%d]: %w", i, err)
 		}
 		p := param{schema: parsed}
 		if d.Worker {
 			p = workerParam(parsed)
-		} else if i < len(goTypes) {
+		} else if i < len(s.goTypes) {
 			p.reader = d.TakesReader(i)
-			p.stream = p.reader || strings.HasPrefix(goTypes[i], "iter.Seq2[")
+			p.stream = p.reader || strings.HasPrefix(s.goTypes[i], "iter.Seq2[")
 			p.noStream = !p.stream
 		}
 		s.params = append(s.params, p)
@@ -120,13 +161,13 @@ func parseSignature(d *Description) (signature, error) {
 		s.minArgs--
 	}
 	if d.Worker {
-		if err := s.parseWorker(d); err != nil {
+		if err := s.parseWorker(d, defs); err != nil {
 			return s, err
 		}
 	}
 	if isSchema(d.Result) {
 		var err error
-		if s.result, err = parseSchema(d.Result); err != nil {
+		if s.result, err = parseSchema(d.Result, defs); err != nil {
 			return s, fmt.Errorf("invalid schema for the result: %w", err)
 		}
 	}
@@ -157,28 +198,47 @@ func paramTypes(signature string) []string {
 	return list
 }
 
-// Compare returns the ways in which provider breaks c. A worker may accept more than it declares,
-// so it can only break a contract that was saved from a worker's declaration.
-func (c *Contract) Compare(provider *Description) []Difference {
-	p, err := parseSignature(provider)
-	switch {
-	case err != nil:
-		return []Difference{{Problem: err.Error()}}
-	case p.untyped || c.untyped || p.worker && !c.worker:
-		return nil
-	}
-	return slices.Concat(c.compareParams(&p), c.compareNamed(&p), c.compareNames(&p), c.compareResult(&p))
+// A Comparison is the outcome of [Contract.Compare].
+type Comparison struct {
+	Differences []Difference
+	Additions   []Addition
 }
 
-func (c *Contract) compareParams(p *signature) []Difference {
+// Compare returns the ways in which provider breaks c. A worker may accept more than it declares,
+// so it can only break a contract that was saved from a worker's declaration.
+func (c *Contract) Compare(provider *Description) (out Comparison) {
+	p, err := parseSignature(provider, nil)
+	switch {
+	case err != nil:
+		return Comparison{Differences: []Difference{{Problem: err.Error()}}}
+	case p.untyped || c.untyped || p.worker && !c.worker:
+		return out
+	}
+	for _, binary := range c.codecs {
+		args := comparison{saved: c.saved, binary: binary, detailed: c.detailed && p.detailed, anyFloat: c.anyFloat, argument: true}
+		result := comparison{saved: c.saved, binary: binary, detailed: args.detailed, anyFloat: p.anyFloat}
+		c.compareParams(&args, &p)
+		c.compareResult(&result, &p)
+		known := out.Differences
+		for _, d := range slices.Concat(args.differences, c.compareNamed(&p), c.compareNames(&p), result.differences) {
+			if !slices.ContainsFunc(known, func(other Difference) bool { return other.Field == d.Field }) {
+				out.Differences = append(out.Differences, d)
+			}
+		}
+		out.Additions = slices.Concat(out.Additions, args.additions, result.additions)
+	}
+	return out
+}
+
+func (c *Contract) compareParams(check *comparison, p *signature) {
 	// If only the last parameter has stopped being optional, its own differences tell why.
 	lastRequired := c.minArgs < p.minArgs && len(c.params) == len(p.params) && !c.variadic && p.minArgs == len(p.params) && c.minArgs == p.minArgs-1
 	if c.minArgs < p.minArgs && !lastRequired || !p.variadic && (c.variadic || len(c.params) > len(p.params)) {
-		return []Difference{{Problem: fmt.Sprintf("callers send %s, but the function takes %s", c.arity(), p.arity())}}
+		check.reportf("", "callers send %s, but the function takes %s", c.arity(), p.arity())
+		return
 	}
-	cmp := comparison{saved: c.saved, binary: c.binary, argument: true, anyFloat: c.anyFloat}
 	if c.keywords && (!p.keywords || len(c.params) != len(p.params)) {
-		cmp.reportf(argPath(len(c.params)-1), "callers may send keyword arguments, but the function does not take them here")
+		check.reportf(argPath(len(c.params)-1), "callers may send keyword arguments, but the function does not take them here")
 	}
 	n := len(c.params)
 	if c.variadic {
@@ -188,13 +248,12 @@ func (c *Contract) compareParams(p *signature) []Difference {
 		at := min(i, len(p.params)-1)
 		sent, taken := c.params[min(i, len(c.params)-1)], p.params[at]
 		// The parameter that receives the keywords also accepts null.
-		cmp.compareParam(argPath(i), sent, taken, p.keywords && at == len(p.params)-1)
+		check.compareParam(argPath(i), sent, taken, p.keywords && at == len(p.params)-1)
 	}
 	last := argPath(n - 1)
-	if lastRequired && !slices.ContainsFunc(cmp.differences, func(d Difference) bool { return strings.HasPrefix(d.Field, last) }) {
-		cmp.reportf(last, "callers may omit this argument, but the function requires it")
+	if lastRequired && !slices.ContainsFunc(check.differences, func(d Difference) bool { return strings.HasPrefix(d.Field, last) }) {
+		check.reportf(last, "callers may omit this argument, but the function requires it")
 	}
-	return cmp.differences
 }
 
 // compareParam is compare for a whole argument, which may be an input stream.
@@ -227,28 +286,34 @@ func (s *signature) arity() string {
 	return fmt.Sprintf("%d arguments", s.minArgs)
 }
 
-func (c *Contract) compareResult(p *signature) []Difference {
+func (c *Contract) compareResult(check *comparison, p *signature) {
 	const path = "result"
-	cmp := comparison{saved: c.saved, binary: c.binary, anyFloat: p.anyFloat}
 	switch {
 	case c.stream && !p.stream:
-		cmp.reportf(path, "callers expect a stream, but the function does not return one")
+		check.reportf(path, "callers expect a stream, but the function does not return one")
 	case !c.stream && p.stream:
-		cmp.reportf(path, "the function returns a stream, but callers do not expect one")
+		check.reportf(path, "the function returns a stream, but callers do not expect one")
 	case c.result == nil:
 	case p.result == nil:
-		cmp.reportf(path, "callers expect %s, but the function returns nothing", c.result)
+		check.reportf(path, "callers expect %s, but the function returns nothing", c.result)
 	default:
-		cmp.compare(path, p.result, c.result, !c.saved) // in Go, null leaves the zero value
+		check.compare(path, p.result, c.result, !c.saved) // in Go, null leaves the zero value
 	}
-	return cmp.differences
 }
 
-// compareNames reports the parameters of a Go function that callers can no longer pass by the same keyword.
+// compareNames reports the parameters of a Go function that callers can no longer pass by the same keyword, or in
+// the same place.
 func (c *Contract) compareNames(p *signature) (list []Difference) {
 	for i, name := range c.names {
 		if name != "" && !p.worker && (i >= len(p.names) || p.names[i] != name) {
 			list = append(list, Difference{argPath(i), fmt.Sprintf("callers may pass this argument as the keyword %q, but the function does not take it so", name)})
+		}
+	}
+	for i, t := range c.goTypes {
+		// The schemas of two kinds of ID are equal, so only the names of their types show that they have changed places.
+		if at := slices.Index(p.goTypes, t); len(list) == 0 && !c.worker && strings.Contains(t, ".") && at >= 0 && i < len(p.goTypes) &&
+			p.goTypes[i] != t && at < len(c.goTypes) && c.goTypes[at] != t {
+			list = append(list, Difference{argPath(i), fmt.Sprintf("callers send a %s here, but the function takes it as %s", t, argPath(at))})
 		}
 	}
 	return list

@@ -157,7 +157,7 @@ var changes = []change{
 
 	argument[tree[int], tree[float64]]("", ""), argument[tree[float64], tree[int]]("a.V", "a.V"),
 	argument[[]*tree[int], []*flat[*tree[int]]]("", ""), result[flat[*tree[int]], tree[int]]("", ""),
-	argument[tree[int], flat[string]]("a.Kids[]", "a.Kids[]"), result[tree[int], flat[string]]("r.Kids[]", ""),
+	argument[tree[int], flat[string]]("a.Kids[]", "a.Kids[]"), result[tree[int], flat[string]]("r.Kids[]", "r.Kids[]"),
 
 	function[func(ctx, int) error, func(int, int)]("f", "f"),
 	function[func(ctx, int, int) error, func(int)]("f", "f"),
@@ -198,19 +198,19 @@ func TestCompare(t *testing.T) {
 	}
 	for _, c := range changes {
 		own, provider := describe(t, c.callers), describe(t, c.provider)
-		saved, err := contract.FromDescription(own)
+		saved, err := contract.FromDescription(own, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		def := fromType(t, c.callers)
-		if got := def.Compare(provider); fields(got) != c.def {
+		if got := def.Compare(provider).Differences; fields(got) != c.def {
 			t.Errorf("definition %s, provider %s: got %q, want %q", c.callers, c.provider, got, c.def)
 		}
-		if got := saved.Compare(provider); fields(got) != c.saved {
+		if got := saved.Compare(provider).Differences; fields(got) != c.saved {
 			t.Errorf("saved %s, provider %s: got %q, want %q", c.callers, c.provider, got, c.saved)
 		}
 		for _, compatible := range []*contract.Description{own, worker} {
-			if got := append(def.Compare(compatible), saved.Compare(compatible)...); got != nil {
+			if got := append(def.Compare(compatible).Differences, saved.Compare(compatible).Differences...); got != nil {
 				t.Errorf("%s is incompatible with %s: %q", c.callers, compatible.Params, got)
 			}
 		}
@@ -221,11 +221,11 @@ func TestCompare(t *testing.T) {
 func TestFloatsOfEarlierReleases(t *testing.T) {
 	stub, number := reflect.TypeFor[func(ctx, float32) (float32, error)](), json.RawMessage(`{"type":"number"}`)
 	old := &contract.Description{Signature: "(float32) float32", Params: []json.RawMessage{number}, Result: number}
-	saved, err := contract.FromDescription(old)
+	saved, err := contract.FromDescription(old, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := append(saved.Compare(describe(t, stub)), fromType(t, stub).Compare(old)...); got != nil {
+	if got := append(saved.Compare(describe(t, stub)).Differences, fromType(t, stub).Compare(old).Differences...); got != nil {
 		t.Errorf("got %q", got)
 	}
 }
@@ -235,12 +235,12 @@ func TestEnums(t *testing.T) {
 		s := json.RawMessage(`{"type":["string","integer"],"anyOf":[{"enum":[` + names + `]},{"type":"integer"}]}`)
 		return &contract.Description{Params: []json.RawMessage{s}, Result: s}
 	}
-	saved, err := contract.FromDescription(enum(`"A","B"`))
+	saved, err := contract.FromDescription(enum(`"A","B"`), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for names, want := range map[string]string{`"B","A"`: "", `"A","B","C"`: "r", `"A"`: "a"} {
-		if got := saved.Compare(enum(names)); fields(got) != want {
+		if got := saved.Compare(enum(names)).Differences; fields(got) != want {
 			t.Errorf("%s: got %q, want %q", names, got, want)
 		}
 	}
@@ -268,8 +268,8 @@ func FuzzCompare(f *testing.F) {
 		if json.Unmarshal([]byte(text), &d) != nil {
 			return
 		}
-		if c, err := contract.FromDescription(&d); err == nil && c.Compare(&d) != nil {
-			t.Errorf("%s differs from itself: %q", text, c.Compare(&d))
+		if c, err := contract.FromDescription(&d, nil); err == nil && c.Compare(&d).Differences != nil {
+			t.Errorf("%s differs from itself: %q", text, c.Compare(&d).Differences)
 		}
 	})
 }

@@ -23,12 +23,12 @@ func FromType(t, kwargs reflect.Type, form *generated.Form, encoded func(reflect
 		if err != nil {
 			return nil, err
 		}
-		s, err := parseSchema(data)
-		(&annotator{received, form, make(map[reflect.Type]*schema)}).annotate(s, t)
+		s, err := parseSchema(data, nil)
+		(&annotator{received, form, make(map[reflect.Type]*schema), make(map[*schema]bool)}).annotate(s, t)
 		return s, err
 	}
 	values := valuesOf(t)
-	c := &Contract{signature: signature{variadic: t.IsVariadic(), minArgs: len(values.params)}}
+	c := &Contract{signature: signature{variadic: t.IsVariadic(), minArgs: len(values.params)}, codecs: []bool{false}}
 	for i, v := range values.params {
 		s, err := schemaOf(v.typ, false)
 		if err != nil {
@@ -101,6 +101,7 @@ type annotator struct {
 	received  bool                     // the stub decodes the value
 	form      *generated.Form          // may be nil
 	enclosing map[reflect.Type]*schema // the types around the current one
+	done      map[*schema]bool         // the descriptions of structs
 }
 
 func (a *annotator) annotate(s *schema, t reflect.Type) {
@@ -124,10 +125,10 @@ func (a *annotator) annotate(s *schema, t reflect.Type) {
 		*s = schema{}
 	case a.received && own.Decode == marshaler.Text && own.Encode != marshaler.Text:
 		*s = schema{Type: typeNames{"null", "string"}}
-	case outer == nil:
+	default:
 		a.enclosing[t] = s
 		a.annotateParts(s, t)
-		delete(a.enclosing, t)
+		a.enclosing[t] = outer
 	}
 }
 
@@ -138,6 +139,10 @@ func (a *annotator) annotateParts(s *schema, t reflect.Type) {
 	case reflect.Map:
 		a.annotate(s.Additional, t.Elem())
 	case reflect.Struct:
+		if s = s.described(); a.done[s] {
+			return
+		}
+		a.done[s] = true
 		for _, f := range a.form.Fields(t) {
 			if i := slices.Index(s.Required, f.Key); i >= 0 && f.Type.Kind() == reflect.Pointer {
 				s.Required = slices.Delete(s.Required, i, i+1)

@@ -48,7 +48,7 @@ func echo[T any]() reflect.Type { return reflect.TypeFor[func(context.Context, T
 
 func savedContract(t testing.TB, d *contract.Description) *contract.Contract {
 	t.Helper()
-	c, err := contract.FromDescription(d)
+	c, err := contract.FromDescription(d, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,10 +68,10 @@ func TestSharedStructs(t *testing.T) {
 			t.Errorf("the schemas take %d bytes", size)
 		}
 		for _, want := range []*contract.Contract{savedContract(t, before), fromType(t, c.before)} {
-			if got := want.Compare(before); got != nil {
+			if got := want.Compare(before).Differences; got != nil {
 				t.Errorf("without a change: %q", got)
 			}
-			got := want.Compare(after)
+			got := want.Compare(after).Differences
 			if len(got) != 2 || got[0].Field != "args[0]"+c.path || got[1].Field != "result"+c.path {
 				t.Errorf("got %q, want one difference at %s in each direction", got, c.path)
 			}
@@ -79,23 +79,22 @@ func TestSharedStructs(t *testing.T) {
 	}
 }
 
-// A type may grow past the size at which its structs are shared, and a baseline may be from before that.
-func TestSharedAndCompleteSchemasAgree(t *testing.T) {
+// A struct moves to $defs when it gets a second place.
+func TestSharedAndInlineStructsAgree(t *testing.T) {
 	type tree struct {
-		Left, Right *tree
-		Part        fork4[leaf[int]]
+		Part leaf[int]
 	}
 	type grown struct {
-		Extra       *fork16[leaf[int]] `json:",omitempty"`
-		Left, Right *grown
-		Part        fork4[leaf[int]]
+		Extra *fork16[leaf[int]] `json:",omitempty"`
+		Next  *grown
+		Part  leaf[int]
 	}
 	small, large := describe(t, echo[*tree]()), describe(t, echo[*grown]())
-	if strings.Contains(string(small.Result), "x-struct-id") || !strings.Contains(string(large.Result), "x-struct-id") {
+	if strings.Contains(string(small.Result), "$ref") || !strings.Contains(string(large.Result), "$ref") {
 		t.Fatal("want shared structs in only the large schema")
 	}
 	for _, want := range []*contract.Contract{savedContract(t, small), fromType(t, echo[*tree]())} {
-		if got := want.Compare(large); got != nil {
+		if got := want.Compare(large).Differences; got != nil {
 			t.Errorf("an added field: %q", got)
 		}
 	}
@@ -129,10 +128,10 @@ func nestedLists(depth int, item string) *contract.Description {
 // Any of the enclosing lists might be what the innermost value repeats.
 func TestNestedLists(t *testing.T) {
 	saved := savedContract(t, nestedLists(100, "true"))
-	if got := saved.Compare(nestedLists(200, `{"type":"integer"}`)); len(got) != 1 {
+	if got := saved.Compare(nestedLists(200, `{"type":"integer"}`)).Differences; len(got) != 1 {
 		t.Errorf("got %q, want one difference", got)
 	}
-	if got := saved.Compare(nestedLists(200, "true")); got != nil {
+	if got := saved.Compare(nestedLists(200, "true")).Differences; got != nil {
 		t.Errorf("got %q for a recursive list that is cut later", got)
 	}
 }

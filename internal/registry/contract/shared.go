@@ -2,7 +2,10 @@ package contract
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
+
+	"github.com/mpreg/mpreg/internal/schemadefs"
 )
 
 // SharedHeader is the request header that lets mpreg.describe send each schema once. A repeat is then
@@ -26,8 +29,35 @@ func Schemas(params []json.RawMessage, keywords, result *json.RawMessage) []*jso
 // Schemas returns pointers to the schemas of d.
 func (d *Description) Schemas() []*json.RawMessage { return Schemas(d.Params, &d.Keywords, &d.Result) }
 
-// Share replaces each repeated schema in list with its number.
-func Share[D any](list []D, schemas func(*D) []*json.RawMessage) {
+// AddTo makes table rewrite the schemas of d.
+func (d *Description) AddTo(table *schemadefs.Table) {
+	d.Params = slices.Clone(d.Params)
+	for _, schema := range d.Schemas() {
+		table.Add(schema, schema != &d.Result)
+	}
+}
+
+// Extended returns e, for the descriptions that embed it.
+func (e *Extension) Extended() *Extension { return e }
+
+// A shareable is a pointer to a description.
+type shareable[D any] interface {
+	*D
+	Schemas() []*json.RawMessage
+	Extended() *Extension
+}
+
+func errorsOf[D any, P shareable[D]](d P) []*json.RawMessage {
+	return []*json.RawMessage{&d.Extended().Errors}
+}
+
+// Share replaces each repeated schema in list with its number. Lists of errors have numbers of their own.
+func Share[D any, P shareable[D]](list []D) {
+	share(list, P.Schemas)
+	share(list, errorsOf[D, P])
+}
+
+func share[D any, P ~*D](list []D, schemas func(P) []*json.RawMessage) {
 	var set schemaSet
 	var numbers []json.RawMessage
 	for i := range list {
@@ -45,7 +75,12 @@ func Share[D any](list []D, schemas func(*D) []*json.RawMessage) {
 }
 
 // Resolve undoes [Share]. Repeats share their memory. A number that refers to nothing remains, as an invalid schema.
-func Resolve[D any](list []D, schemas func(*D) []*json.RawMessage) {
+func Resolve[D any, P shareable[D]](list []D) {
+	resolve(list, P.Schemas)
+	resolve(list, errorsOf[D, P])
+}
+
+func resolve[D any, P ~*D](list []D, schemas func(P) []*json.RawMessage) {
 	var spelled []json.RawMessage
 	for i := range list {
 		for _, schema := range schemas(&list[i]) {

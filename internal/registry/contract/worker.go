@@ -4,7 +4,7 @@ import "fmt"
 
 // parseWorker adjusts s to the conventions of a worker's function: several parameters may be optional, and
 // keyword arguments are not tied to the last one.
-func (s *signature) parseWorker(d *Description) (err error) {
+func (s *signature) parseWorker(d *Description, defs Defs) (err error) {
 	for s.minArgs > 0 && s.params[s.minArgs-1].Default != nil {
 		s.minArgs--
 	}
@@ -12,7 +12,7 @@ func (s *signature) parseWorker(d *Description) (err error) {
 		return nil
 	}
 	s.keywords = false
-	if s.named, err = parseSchema(d.Keywords); err != nil {
+	if s.named, err = parseSchema(d.Keywords, defs); err != nil {
 		return fmt.Errorf("invalid schema for the keyword arguments: %w", err)
 	}
 	return nil

@@ -24,11 +24,11 @@ func TestWorkerInputStreams(t *testing.T) {
 		{items, items, true}, {list, items, true}, {items, list, false},
 		{bytes, bytes, true}, {blob, bytes, true}, {bytes, blob, false},
 	} {
-		saved, err := contract.FromDescription(describe(row.before))
+		saved, err := contract.FromDescription(describe(row.before), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if differences := saved.Compare(describe(row.after)); (len(differences) == 0) != row.compatible {
+		if differences := saved.Compare(describe(row.after)).Differences; (len(differences) == 0) != row.compatible {
 			t.Errorf("from %s to %s: %q", row.before, row.after, differences)
 		}
 	}

@@ -19,7 +19,7 @@ func TestWorkerDeclarations(t *testing.T) {
 		}
 		return d
 	}
-	want, err := contract.FromDescription(parse(saved))
+	want, err := contract.FromDescription(parse(saved), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func TestWorkerDeclarations(t *testing.T) {
 		{`"boolean"}}`, `"boolean"}},"required":["c"]`, "[kwargs.c: the function requires this keyword argument, but callers may omit it]"},
 		{saved, `{"worker":true,"params":[true],"variadic":true,"keywords":{"type":"object"}}`, "[]"},
 	} {
-		if got := fmt.Sprint(want.Compare(parse(strings.Replace(saved, tt[0], tt[1], 1)))); got != tt[2] {
+		if got := fmt.Sprint(want.Compare(parse(strings.Replace(saved, tt[0], tt[1], 1))).Differences); got != tt[2] {
 			t.Errorf("%s instead of %s: got %s, want %s", tt[1], tt[0], got, tt[2])
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 )
@@ -24,6 +25,8 @@ type Schema struct {
 	Additional  *Schema            `json:"additionalProperties"`
 	AllOf       []*Schema          `json:"allOf"`
 	Keyword     *bool              `json:"x-keyword"` // not nil if Title is the name of a Go parameter
+	Ref         string             `json:"$ref"`
+	Defs        map[string]*Schema `json:"$defs"`
 	limits
 }
 
@@ -74,6 +77,8 @@ func (s *Schema) String() string {
 		text = "list of " + s.Items.String()
 	case text == "object" && s.Properties == nil && s.Additional != nil && s.Additional.Type != nil:
 		text = "map of " + s.Additional.String()
+	case s.Ref != "":
+		text += " (" + path.Base(s.Ref) + ")"
 	case s.Format != "" || s.Encoding != "":
 		text += " (" + s.Format + s.Encoding + ")"
 	}
@@ -96,7 +101,14 @@ type Field struct {
 
 // Fields lists the members of an object, and below each its own members. If the
 // object is in a list or a map, it lists those of the object.
-func (s *Schema) Fields(depth int) []Field {
+// A struct with several places has its members listed in the first.
+func (s *Schema) Fields(depth int) []Field { return s.fields(depth, maps.Clone(s.Defs)) }
+
+func (s *Schema) fields(depth int, unlisted map[string]*Schema) []Field {
+	if def := unlisted[path.Base(s.Ref)]; def != nil {
+		delete(unlisted, path.Base(s.Ref))
+		s = def
+	}
 	var list []Field
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
 		p := s.Properties[name]
@@ -104,11 +116,11 @@ func (s *Schema) Fields(depth int) []Field {
 			p = new(Schema)
 		}
 		list = append(list, Field{depth, name, p.String() + p.Rules(), p.Description})
-		list = append(list, p.Fields(depth+1)...)
+		list = append(list, p.fields(depth+1, unlisted)...)
 	}
 	for _, element := range append([]*Schema{s.Items, s.Additional}, s.AnyOf...) {
 		if element != nil {
-			list = append(list, element.Fields(depth)...)
+			list = append(list, element.fields(depth, unlisted)...)
 		}
 	}
 	return list

@@ -1,17 +1,17 @@
 package baseline
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/mpreg/mpreg/cmd/mpreg/internal/screen"
-	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // shares its rules with Def.Check
+	"github.com/mpreg/mpreg/internal/registry/contract"
 )
 
 // Compare returns the breaking changes in a cluster, each once with the nodes that have it.
-func (b Baseline) Compare(ctx context.Context, reports []contract.Report) ([]Problem, error) {
+func (b *Baseline) Compare(ctx context.Context, reports []contract.Report) ([]Problem, error) {
 	providers := make(map[string][]*provider)
 	for _, r := range reports {
 		for i, f := range r.Functions {
@@ -23,19 +23,20 @@ func (b Baseline) Compare(ctx context.Context, reports []contract.Report) ([]Pro
 		}
 	}
 	var list []Problem
-	var cache contract.Cache
+	c := checker{added: make(map[contract.Addition]bool)}
+	for _, name := range slices.Sorted(maps.Keys(b.Functions)) {
+		c.compareFunction(ctx, b.Functions[name], providers[name])
+	}
 	index := make(map[string]int) // in list, by the text without the nodes
-	for _, name := range slices.Sorted(maps.Keys(b)) {
-		for _, p := range compareFunction(ctx, &cache, b[name], providers[name]) {
-			nodes := p.Nodes
-			p.Nodes = nil
-			i, seen := index[p.String()]
-			if !seen {
-				i, list = len(list), append(list, p)
-				index[p.String()] = i
-			}
-			list[i].Nodes = append(list[i].Nodes, nodes...)
+	for _, p := range slices.Concat(c.problems, c.erasures(), compareErrors(b.errors, reports)) {
+		nodes := p.Nodes
+		p.Nodes = nil
+		i, seen := index[p.String()]
+		if !seen {
+			i, list = len(list), append(list, p)
+			index[p.String()] = i
 		}
+		list[i].Nodes = append(list[i].Nodes, nodes...)
 	}
 	for i := range list {
 		slices.Sort(list[i].Nodes)
@@ -44,17 +45,44 @@ func (b Baseline) Compare(ctx context.Context, reports []contract.Report) ([]Pro
 	return list, context.Cause(ctx)
 }
 
+// A checker collects the outcomes of comparisons.
+type checker struct {
+	cache    contract.Cache
+	problems []Problem
+
+	// added has the new fields of results, without their paths, and saves the functions that take new fields.
+	added map[contract.Addition]bool
+	saves []save
+}
+
+// A save is a new field in an argument of a provider.
+type save struct {
+	contract.Addition
+	provider *provider
+}
+
+// erasures reports the new fields of structs that callers both receive and send. A caller drops a field that it does not
+// know, so when it saves what it has loaded, the function gets a zero.
+func (c *checker) erasures() (list []Problem) {
+	for _, s := range c.saves {
+		if c.added[contract.Addition{Struct: s.Struct, Key: s.Key}] {
+			list = append(list, s.provider.problem(s.Field, "callers that load and save a "+s.Struct+" would erase this new field"))
+		}
+	}
+	return list
+}
+
 // compareFunction checks that each entry of one function still has a provider, and that each
-// provider suits the callers that can reach it. It returns nil once ctx has ended.
-func compareFunction(ctx context.Context, cache *contract.Cache, entries []*entry, providers []*provider) []Problem {
+// provider suits the callers that can reach it. It stops once ctx has ended.
+func (c *checker) compareFunction(ctx context.Context, entries []*entry, providers []*provider) {
 	if len(providers) == 0 {
-		return []Problem{{Function: entries[0].Name, Message: "no node provides the function"}}
+		c.problems = append(c.problems, Problem{Function: entries[0].Name, Message: "no node provides the function"})
+		return
 	}
 	saved, running := newEntryIndex(entries), newProviderIndex(providers)
-	var list []Problem
 	for _, e := range entries {
 		if ctx.Err() != nil {
-			return nil
+			return
 		}
 		locs := slices.Compact(slices.Sorted(slices.Values(slices.Concat(e.Locs, e.Resources))))
 		key := contract.LocsKey(e.Locs)
@@ -63,19 +91,18 @@ func compareFunction(ctx context.Context, cache *contract.Cache, entries []*entr
 		}
 		serving := running.serving(locs)
 		if len(serving) == 0 {
-			list = append(list, Problem{Function: e.Name, Locs: locs, Message: "no node provides the function with these locs"})
+			c.problems = append(c.problems, Problem{Function: e.Name, Locs: locs, Message: "no node provides the function with these locs"})
 		}
 		for _, p := range serving { // they have taken over its calls
-			list = append(list, p.compare(cache, saved.exact[key].entries)...)
+			c.compare(p, saved.exact[key].entries)
 		}
 	}
 	for _, p := range providers {
 		if ctx.Err() != nil {
-			return nil
+			return
 		}
-		list = append(list, p.compare(cache, saved.predecessors(p, running))...)
+		c.compare(p, saved.predecessors(p, running))
 	}
-	return list
 }
 
 // provider is a running registration.
@@ -95,24 +122,34 @@ func (p *provider) allLocs() []string {
 
 // compare checks p against entries that have the same locs. If their nodes differed when they were
 // saved, callers had to suit all of them, so it is enough to match one.
-func (p *provider) compare(cache *contract.Cache, entries []*entry) []Problem {
+func (c *checker) compare(p *provider, entries []*entry) {
 	if p.description == nil {
-		return nil // reported as unchecked
+		return // reported as unchecked
 	}
-	var fewest []contract.Difference
+	var best contract.Comparison
 	for i, e := range entries {
-		if differences := cache.Compare(e.contract, p.description); i == 0 || len(differences) < len(fewest) {
-			fewest = differences
+		outcome := c.cache.Compare(e.contract, p.description)
+		if i == 0 || cmp.Or(len(outcome.Differences)-len(best.Differences), len(outcome.Additions)-len(best.Additions)) < 0 {
+			best = outcome
 		}
-		if len(fewest) == 0 {
+		if len(best.Differences)+len(best.Additions) == 0 {
 			break
 		}
 	}
-	var list []Problem
-	for _, d := range fewest {
-		list = append(list, Problem{p.Registration.Name, p.Locs, []string{p.Member.Name}, d.Field, d.Problem})
+	for _, d := range best.Differences {
+		c.problems = append(c.problems, p.problem(d.Field, d.Problem))
 	}
-	return list
+	for _, a := range best.Additions {
+		if a.InArgument {
+			c.saves = append(c.saves, save{a, p})
+		} else {
+			c.added[contract.Addition{Struct: a.Struct, Key: a.Key}] = true
+		}
+	}
+}
+
+func (p *provider) problem(field, message string) Problem {
+	return Problem{Function: p.Registration.Name, Locs: p.Locs, Nodes: []string{p.Member.Name}, Field: field, Message: message}
 }
 
 // A providerIndex finds the providers of one function by their locs. Its lists keep the order of all.
@@ -234,6 +271,7 @@ func (ix *entryIndex) predecessors(p *provider, running *providerIndex) []*entry
 // A Problem is a breaking change, or a node that could not be checked.
 type Problem struct {
 	Function string   `json:"function,omitempty"`
+	Error    string   `json:"error,omitempty"` // in place of Function
 	Locs     []string `json:"locs,omitempty"`
 	Nodes    []string `json:"nodes,omitempty"`
 	Field    string   `json:"field,omitempty"`
@@ -241,7 +279,10 @@ type Problem struct {
 }
 
 func (p Problem) String() string {
-	subject := screen.Registration(p.Function, p.Locs)
+	subject := p.Function + p.Error
+	if len(p.Locs) > 0 {
+		subject += "[" + strings.Join(p.Locs, ",") + "]"
+	}
 	if len(p.Nodes) > 0 {
 		on := " on node "
 		if len(p.Nodes) > 1 {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // a baseline is made of its types
+	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/allocs"
 )

@@ -8,14 +8,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/mpreg/mpreg/internal/registry/contract" //nolint:depguard // a baseline is made of its types
+	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/testkit"
 )
 
 // clusterOf returns the reports of a cluster that has one node for each entry of b.
-func clusterOf(b Baseline) (reports []contract.Report) {
-	for _, name := range slices.Sorted(maps.Keys(b)) {
-		for _, e := range b[name] {
+func clusterOf(b *Baseline) (reports []contract.Report) {
+	for _, name := range slices.Sorted(maps.Keys(b.Functions)) {
+		for _, e := range b.Functions[name] {
 			member := &contract.Member{
 				ID:        fmt.Sprint(len(reports)),
 				Resources: e.Resources,
@@ -30,7 +30,7 @@ func clusterOf(b Baseline) (reports []contract.Report) {
 // FuzzBaseline checks that the cluster that a file describes passes the check against it, and is saved as a file
 // that describes the same cluster.
 func FuzzBaseline(f *testing.F) {
-	data, err := os.ReadFile("../../testdata/stored/baselines/65eb1c99.json")
+	data, err := os.ReadFile("../../cmd/mpreg/testdata/stored/baselines/65eb1c99.json")
 	testkit.Must(f, err)
 	f.Add(data)
 	f.Add([]byte(`[{"name":"f","locs":["b","a"],"params":[{"type":"array","items":{"type":"integer"}}],"variadic":true,"result":true}]
