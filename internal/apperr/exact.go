@@ -49,11 +49,3 @@ func dataIn(object map[string]any) any {
 	}
 	return exactData{tree, text}
 }
-
-// detailsFor is the inverse of dataIn.
-func detailsFor(data any) map[string]any {
-	if exact, ok := data.(exactData); ok {
-		return map[string]any{detailData: exact.tree, detailDataJSON: exact.text}
-	}
-	return map[string]any{detailData: data}
-}

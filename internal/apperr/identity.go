@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/rpcerr"
@@ -21,6 +22,24 @@ type Identity struct {
 // or reword it.
 func (a Identity) Matches(b Identity) bool {
 	return a.Code == b.Code && (a.Package != "" && a.Package == b.Package || a.Name != "" && a.Name == b.Name)
+}
+
+// isAnonymous reports whether a is only a code, as that of mpreg.Errorf or of a worker's error is.
+func (a Identity) isAnonymous() bool { return a == Identity{Code: a.Code} }
+
+// isBestFit reports whether a received error is restored as r. Among the registrations that it matches, that of its package
+// wins. If several fit equally well, none does, because a wrong match is worse than a missing one.
+func (r registration) isBestFit(received Identity) bool {
+	fits := func(id Identity) bool {
+		return id.Matches(received) || id.Code == received.Code && received.isAnonymous()
+	}
+	switch {
+	case !fits(r.Identity):
+		return false
+	case r.Package == received.Package && !received.isAnonymous():
+		return true
+	}
+	return !slices.ContainsFunc(registrations(), func(other registration) bool { return other.Identity != r.Identity && fits(other.Identity) })
 }
 
 // name returns the Name of r. It does not depend on other registrations, which differ between programs.

@@ -1,17 +1,13 @@
 package apperr
 
 import (
-	"errors"
-	"maps"
-	"reflect"
-	"slices"
-
 	"github.com/mpreg/mpreg/codec"
 	"github.com/mpreg/mpreg/internal/rpcerr"
 )
 
 // The details "data" and "wraps" describe the first error of each code, and released readers rely on there being only
-// one. Further errors with the same code, such as one for each invalid field, travel in [rpcerr.DetailRepeats].
+// one. Further errors with the same code, such as one for each invalid field or that of another package, travel in
+// [rpcerr.DetailRepeats].
 
 const (
 	// maxRepeats and maxRepeatBytes limit the entries of that detail, and their JSON.
@@ -23,21 +19,6 @@ const (
 	maxCandidates = 10 * maxRepeats
 )
 
-// An entry describes one application error. Its data is nil for a sentinel.
-type entry struct {
-	code rpcerr.Code
-	data any
-}
-
-// object returns e as an element of the detail "wraps" or "wraps_more".
-func (e entry) object() map[string]any {
-	object := map[string]any{"code": int64(e.code)}
-	if e.data != nil {
-		maps.Copy(object, detailsFor(e.data))
-	}
-	return object
-}
-
 // text returns e in JSON, or "" if it cannot be encoded.
 func (e entry) text() string {
 	defer ignorePanic() // an application may have built the details
@@ -45,24 +26,90 @@ func (e entry) text() string {
 	return string(text)
 }
 
-// repeatsOf returns the detail "wraps_more" for err, whose first error of each code is in first.
-func repeatsOf(err error, first carried) (repeats []any) {
-	if !first.mayRepeat() {
-		return nil
+// foundErrors holds the application errors in a tree.
+type foundErrors struct {
+	distinct []entry        // the first error of each identity
+	repeats  []func() entry // the others, which are encoded only while "wraps_more" has space
+
+	// registered has a key for each identity. It is true if the tree has the error itself, and not only details about it.
+	registered map[Identity]bool
+}
+
+// findErrors returns the application errors in err's tree, for the details of e. It needs no registration for those that a public
+// error carries, so a node passes on errors that it does not know.
+func findErrors(e *rpcerr.Error, err error) (found foundErrors) {
+	walk(err, func(err error) (skip bool) {
+		if restored, ok := err.(*restoredError); ok { //nolint:errorlint // only this node of the tree
+			found.add(entry{Identity: restored.received}, restored.as, restored.err)
+			return true
+		}
+		for _, r := range registrations() {
+			if match := r.match(err); match != nil && !e.Is(r.sentinel) { // the code of e already matches a context error
+				found.add(entry{Identity: r.Identity}, r, match)
+			}
+		}
+		return false
+	})
+	walk(err, func(err error) (skip bool) {
+		if !rpcerr.IsPublic(err) {
+			return false
+		}
+		public, ok := rpcerr.Find(err)
+		if !ok {
+			code, _ := rpcerr.FindCode(err)
+			public = &rpcerr.Error{Code: code}
+		}
+		for _, wrapped := range entriesOf(public) {
+			if isRestored := public.Cause != nil && found.registered[wrapped.Identity]; !isRestored {
+				found.add(wrapped, registration{}, nil)
+			}
+		}
+		return false
+	})
+	return found
+}
+
+// add adds e. If err is not nil, it is the error itself, and r encodes its data.
+func (f *foundErrors) add(e entry, r registration, err error) {
+	encoded := func() entry {
+		if err == nil {
+			return e
+		}
+		return entry{e.Identity, r.encode(err)}
 	}
-	candidates := candidatesIn(err)
-	if len(candidates) < 2 {
+	switch _, seen := f.registered[e.Identity]; {
+	case !seen:
+		if f.registered == nil {
+			f.registered = map[Identity]bool{}
+		}
+		f.registered[e.Identity] = err != nil
+		f.distinct = append(f.distinct, encoded())
+	case len(f.repeats) < maxCandidates:
+		f.repeats = append(f.repeats, encoded)
+	}
+}
+
+// repeatsAfter returns the detail "wraps_more", given the first error of each code. Errors of other identities precede the repeats
+// of one, so that those do not displace them.
+func (f *foundErrors) repeatsAfter(first carried) (repeats []any) {
+	count := len(f.distinct) + len(f.repeats)
+	if count == len(first) {
 		return nil
 	}
 	listed := map[string]bool{"": true}
-	for code, data := range first {
-		listed[entry{code, data}.text()] = true
+	for _, e := range first {
+		listed[e.text()] = true
 	}
 	size := 0
-	for _, encode := range candidates {
-		e := encode()
+	for i := range count {
+		var e entry
+		if i < len(f.distinct) {
+			e = f.distinct[i]
+		} else {
+			e = f.repeats[i-len(f.distinct)]()
+		}
 		text := e.text()
-		if listed[text] {
+		if isOnlyCode := e.isAnonymous() && e.data == nil; isOnlyCode || listed[text] { // it would match any package's error
 			continue
 		}
 		size += len(text)
@@ -73,48 +120,6 @@ func repeatsOf(err error, first carried) (repeats []any) {
 		repeats = append(repeats, e.object())
 	}
 	return repeats
-}
-
-// mayRepeat reports whether errors with one of the codes can differ. Most errors have only a code, and need no search.
-func (c carried) mayRepeat() bool {
-	for code, data := range c {
-		if data != nil || IsRegistered(code) {
-			return true
-		}
-	}
-	return false
-}
-
-// candidatesIn returns a function for each error in err's tree that may have data. The function encodes the error, which
-// most trees never need.
-func candidatesIn(err error) (candidates []func() entry) {
-	walk(err, func(err error) (skip bool) {
-		if err == nil || len(candidates) >= maxCandidates {
-			return true
-		}
-		if r, ok := registrationOf(reflect.TypeOf(err)); ok {
-			candidates = append(candidates, func() entry { return entry{r.Code, r.encode(err)} })
-		}
-		for _, e := range unrestoredIn(err) {
-			candidates = append(candidates, func() entry { return e })
-		}
-		return false
-	})
-	return candidates
-}
-
-// unrestoredIn returns the errors with data that a public error carries only in its details. Those that this process
-// has registered are in the tree below err instead, unless the application has built err itself.
-func unrestoredIn(err error) []entry {
-	if !rpcerr.IsPublic(err) {
-		return nil
-	}
-	e, ok := rpcerr.Find(err)
-	if !ok {
-		return nil
-	}
-	hasTree := errors.Unwrap(err) != nil
-	return slices.DeleteFunc(entriesOf(e), func(e entry) bool { return e.data == nil || (hasTree && IsRegistered(e.code)) })
 }
 
 // entriesOf returns all application errors that e carries. The first of each code precedes its repeats.
@@ -131,7 +136,9 @@ func repeatsIn(code rpcerr.Code, details map[string]any) (entries []entry) {
 	}
 	for _, item := range list[:min(len(list), maxRepeats)] {
 		object, _ := item.(map[string]any)
-		entries = append(entries, entry{codeIn(object), dataIn(object)})
+		if code := codeIn(object); code >= rpcerr.FirstApplicationCode {
+			entries = append(entries, entryIn(code, object))
+		}
 	}
 	return entries
 }

@@ -13,6 +13,8 @@ import (
 const (
 	noRows     mpreg.Code = 2101
 	outOfStock mpreg.Code = 2102
+
+	thisPackage = "github.com/mpreg/mpreg/test/conformance_test"
 )
 
 type stockError struct {
@@ -33,6 +35,15 @@ func registerErrors() {
 	mpreg.RegisterError(outOfStock, (*stockError)(nil))
 }
 
+// errNoCourier is the error of another team, as its program sends it. It has the code of sql.ErrNoRows.
+var errNoCourier = &mpreg.Error{Code: noRows, Message: "no courier", Details: details{"error_package": "shipping", "error_name": "no courier"}}
+
+// named adds the origin of an error that this package has registered to d.
+func named(name string, d details) details {
+	d["error_package"], d["error_name"] = thisPackage, name
+	return d
+}
+
 // registeredFailures has each error as a Go function returns it, and as it is on the wire.
 var registeredFailures = map[string]struct {
 	err     error
@@ -40,17 +51,26 @@ var registeredFailures = map[string]struct {
 	details details
 	matches []string
 }{
-	"sentinel": {fmt.Errorf("user 7: %w", sql.ErrNoRows), noRows, details{"data": nil, "wraps": nil}, []string{"no rows"}},
-	"coded":    {errMiss, errMiss.Code, details{"data": nil, "wraps": nil}, []string{"miss"}},
-	"type":     {&stockError{"tea"}, outOfStock, details{"data": details{"sku": "tea"}, "wraps": nil}, []string{"out of tea"}},
+	"sentinel": {fmt.Errorf("user 7: %w", sql.ErrNoRows), noRows, named(sql.ErrNoRows.Error(), details{"data": nil, "wraps": nil}), []string{"no rows"}},
+	"coded":    {errMiss, errMiss.Code, details{"error_name": nil, "data": nil, "wraps": nil}, []string{"miss"}},
+	"type":     {&stockError{"tea"}, outOfStock, named("stockError", details{"data": details{"sku": "tea"}, "wraps": nil}), []string{"out of tea"}},
 	"joined": {
 		mpreg.Errorf(mpreg.NotFound, "%w", errors.Join(&stockError{"tea"}, sql.ErrNoRows, &stockError{"milk"})), mpreg.NotFound,
 		details{
-			"data":       nil,
-			"wraps":      []details{{"code": noRows}, {"code": outOfStock, "data": details{"sku": "tea"}}},
-			"wraps_more": []details{{"code": outOfStock, "data": details{"sku": "milk"}}},
+			"data": nil,
+			"wraps": []details{
+				named(sql.ErrNoRows.Error(), details{"code": noRows}),
+				named("stockError", details{"code": outOfStock, "data": details{"sku": "tea"}}),
+			},
+			"wraps_more": []details{named("stockError", details{"code": outOfStock, "data": details{"sku": "milk"}})},
 		},
 		[]string{"no rows", "out of tea", "out of milk"},
+	},
+	"other team": {errNoCourier, noRows, errNoCourier.Details, nil},
+	"both teams": {
+		errors.Join(sql.ErrNoRows, errNoCourier), noRows,
+		named(sql.ErrNoRows.Error(), details{"wraps_more": []details{{"code": noRows, "error_package": "shipping", "error_name": "no courier"}}}),
+		[]string{"no rows"},
 	},
 }
 
@@ -100,6 +120,13 @@ func (c *cell) wantRegistered(got response, name string) {
 func registeredErrors(c *cell) {
 	for name := range registeredFailures {
 		c.wantRegistered(c.do(call("fail-with", name)), name)
+	}
+}
+
+func errorsOfTwoTeams(c *cell) {
+	for _, name := range []string{"other team", "both teams"} {
+		c.wantRegistered(c.do(call("nested", "fail-with", name)), name)
+		c.wantRegistered(c.do(graph(step("failing", "fail-with", name), step("next", "identity", ref{"failing"}))), name)
 	}
 }
 

@@ -26,6 +26,7 @@ var scenarios = []scenario{
 	{"errors/application", applicationError, "An application's code and details arrive, with the place of the failure."},
 	{"errors/registered", registeredErrors, "Registered errors arrive with their codes and fields, also wrapped or joined."},
 	{"errors/registered-paths", registeredErrorPaths, "So they do from graphs, fan-outs, streams and nested calls."},
+	{"errors/two-teams", errorsOfTwoTeams, "Errors of two packages with one code keep their names, and match only their own."},
 
 	{"deadline/propagates", deadlinePropagates, "The function and its nested calls get the caller's deadline."},
 	{"deadline/expires", deadlineExpires, "The caller gets `deadline_exceeded`, even if the function keeps running."},

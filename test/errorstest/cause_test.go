@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -24,7 +25,8 @@ func TestUnwrap(t *testing.T) {
 	for _, c := range []*mpreg.Client{s.Client(), nodetest.Connect(t, s.URL())} {
 		_, err := c.Call(t.Context(), "fail", "sentinel")
 		e := nodetest.AsError(t, err)
-		if e.Unwrap() != sql.ErrNoRows || e.Message != noRows || e.Executed != mpreg.ExecutedYes || e.Details != nil {
+		origin := map[string]any{"error_package": thisPackage, "error_name": noRows}
+		if e.Unwrap() != sql.ErrNoRows || e.Message != noRows || e.Executed != mpreg.ExecutedYes || !maps.Equal(e.Details, origin) {
 			t.Errorf("%v has the cause %#v and the details %v", e, e.Unwrap(), e.Details)
 		}
 		_, err = c.Call(t.Context(), "fail", "pointer type")
@@ -128,6 +130,7 @@ func TestUnknownErrorIsPropagated(t *testing.T) {
 }
 
 func TestHTTP(t *testing.T) {
+	const noRowsOrigin = `"error_name":"` + noRows + `","error_package":"` + thisPackage + `"`
 	s := nodetest.Serve(t, mpreg.Config{Name: "a"})
 	s.MustRegister("fail", fail)
 	s.MustRegister("odd", func(string) error {
@@ -140,9 +143,9 @@ func TestHTTP(t *testing.T) {
 		has     []string
 	}{
 		{"fail", "formatted", 500, []string{`"code":1003`}},
-		{"fail", "sentinel", 422, []string{`"code":2001`}},
+		{"fail", "sentinel", 422, []string{`"code":2001`, noRowsOrigin}},
 		{"fail", "pointer type", 422, []string{`"code":2002`, `"data":{"left":18446744073709551615,"sku":"tea"}`}},
-		{"fail", "protocol code", 404, []string{`"code":1001`, `"wraps":[{"code":2001},{"code":2002,"data":{`}},
+		{"fail", "protocol code", 404, []string{`"code":1001`, `"wraps":[{"code":2001,` + noRowsOrigin + `},{"code":2002,"data":{`}},
 		{"odd", "", 422, []string{`"code":3002`, `"message":"odd"`, `"details":{"c":1,`}},
 	} {
 		url := "http" + strings.TrimPrefix(s.URL(), "ws") + "/call/" + row.fn

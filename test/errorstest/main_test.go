@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"strings"
 	"testing"
 
@@ -71,6 +72,7 @@ func TestMain(m *testing.M) {
 	mpreg.RegisterError(2011, (*anyError)(nil))
 	mpreg.RegisterError(2012, (*undecodableError)(nil))
 	mpreg.RegisterError(2013, errRefused)
+	maps.Copy(failures, teamFailures)
 	testkit.Main(m)
 }
 
@@ -93,5 +95,5 @@ func matches(err error) string {
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		found = append(found, e.Error())
 	}
-	return strings.Join(found, "; ")
+	return strings.Join(append(found, teamMatches(err)...), "; ")
 }

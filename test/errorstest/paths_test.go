@@ -35,12 +35,14 @@ func withData(code mpreg.Code, data any) error {
 	return &mpreg.Error{Code: code, Message: "explicit", Details: map[string]any{"data": data}}
 }
 
-// failures are the errors that functions return, with what their callers must find.
-var failures = map[string]struct {
+// A failure is an error that a function returns, with what its callers must find.
+type failure struct {
 	err     error
 	code    mpreg.Code
 	matches string
-}{
+}
+
+var failures = map[string]failure{
 	"sentinel":         {sql.ErrNoRows, 2001, noRows},
 	"wrapped":          {fmt.Errorf("user 7: %w", sql.ErrNoRows), 2001, noRows},
 	"formatted":        {errors.New(sql.ErrNoRows.Error()), mpreg.Failed, ""},

@@ -1,0 +1,26 @@
+// Package catalog has the errors of one of two teams that use the same codes.
+package catalog
+
+import (
+	"errors"
+	"io"
+
+	"github.com/mpreg/mpreg"
+	"github.com/mpreg/mpreg/test/errorstest/testdata/company"
+)
+
+var (
+	ErrOwn      = company.Register(2401, errors.New("no such article"))
+	ErrNotFound = company.Register(2402, errors.New("not found"))
+	ErrCoded    = company.Register(2403, mpreg.Errorf(2403, "article withdrawn"))
+)
+
+// LimitError has the same name and fields in both teams.
+type LimitError struct{ Max int }
+
+func (*LimitError) Error() string { return "over the limit" }
+
+func init() {
+	_ = company.Register(2404, (*LimitError)(nil))
+	_ = company.Register(2405, io.ErrShortWrite)
+}
