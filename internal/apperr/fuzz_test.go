@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/mpreg/mpreg/codec"
@@ -67,6 +68,7 @@ func FuzzDetails(f *testing.F) {
 		`{"data":["a"],"wraps":[{"code":7003},{"code":7002.0,"data":["b"]},{"code":7001,"data":{"err":1}},null]}`,
 		`{"cause":{"code":7001,"details":{"cause":{"code":7001,"details":{"data":{"amount":-0.0}}}}}}`,
 		`{"data":{"id":-1},"wraps":{"code":7003},"cause":[]}`,
+		`{"error_name":"orderError","data":{"id":1},"wraps":[{"code":7003,"error_package":"other","error_name":"late"}]}`,
 	} {
 		f.Add(int(codeOrder), []byte(seed))
 		f.Add(int(rpcerr.Failed), []byte(seed))
@@ -82,7 +84,9 @@ func FuzzDetails(f *testing.F) {
 			t.Fatalf("the details changed from %s to %s", before, after)
 		}
 		_, hasOrder := errors.AsType[*orderError](cause)
-		if hasOrder && !apperr.Carries(e, codeOrder) || errors.Is(cause, errSoldOut) != apperr.Carries(e, codeSoldOut) {
+		isSoldOut, hasCode := errors.Is(cause, errSoldOut), apperr.Carries(e, codeSoldOut)
+		mayBeAnother := strings.Contains(before, "error_name") || strings.Contains(before, "error_package")
+		if hasOrder && !apperr.Carries(e, codeOrder) || isSoldOut && !hasCode || hasCode && !isSoldOut && !mayBeAnother {
 			t.Fatalf("restored %s", restored(cause))
 		}
 		if cause == nil {

@@ -160,7 +160,7 @@ func TestBareErrorsOfTwoTeams(t *testing.T) {
 		{from("shipping", 2402, "not found", nil), fallback},
 		{fmt.Errorf("%w%.0w", payments.ErrOwn, catalog.ErrOwn), fallback}, // the text of one, but it matches both
 	} {
-		if got := apperr.Bare(rpcerr.From(errorOverLink(t, row.returned)), fallback); got != row.want { //nolint:errorlint // identity is meant
+		if got := apperr.Bare(rpcerr.From(errorOverLink(t, row.returned)), fallback); got != row.want {
 			t.Errorf("%v: got %#v, want %#v", row.returned, got, row.want)
 		}
 	}
