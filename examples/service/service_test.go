@@ -17,6 +17,12 @@ func shop(t *testing.T) *mpregtest.Cluster {
 	return mpregtest.NewCluster(t, len(roles), mpregtest.Setup(func(i int, s *mpreg.Server) error { return roles[i](s) }))
 }
 
+// The test fails if a change would break the callers of the previous release.
+func TestContract(t *testing.T) {
+	mpregtest.CheckContract(t, "testdata/orders.json", newStore("eu").register)
+	mpregtest.CheckContract(t, "testdata/reports.json", registerReports)
+}
+
 func TestOrders(t *testing.T) {
 	ctx := mpreg.NewContext(t.Context(), shop(t).Client())
 	orders := ordersIn("eu")

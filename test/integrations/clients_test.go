@@ -41,26 +41,34 @@ type order struct {
 	Next    *order         `json:"next"`
 }
 
+type shortage struct {
+	Left int `json:"left"`
+}
+
+func (shortage) Error() string { return "too few are left" }
+
 // describedAPI serves functions with signatures and names of every kind under a prefix, and writes their
 // OpenAPI document to dir. It returns the base URL, and that of the node's websocket.
 func describedAPI(t *testing.T, dir string) (base, websocket string) {
 	t.Helper()
+	mpreg.RegisterError(4002, shortage{})
 	s := nodetest.NewServer(t, mpreg.Config{})
 	for name, fn := range map[string]any{
-		"add":    func(a, b int) int { return a + b },
-		"third":  func(x float64) float64 { return x / 3 },
-		"grow":   func(start float64, g growth) float64 { return start * (1 + g.Rate*float64(g.Years)) },
-		"years":  func(g growth) int { return g.Years },
-		"keys":   func(k mpreg.Kwargs) int { return len(k) },
-		"join":   func(times int, parts ...string) string { return strings.Repeat(strings.Join(parts, ""), times) },
-		"place":  func(o order) order { return o },
-		"same":   func(v any) any { return v },
-		"ticks":  func() iter.Seq2[any, error] { return func(func(any, error) bool) {} },
-		"ping":   func() {},
-		"fail":   func() error { return mpreg.Errorf(4001, "out of stock") },
-		"tenant": func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Headers["tenant"] },
-		"count":  func(int) iter.Seq2[int, error] { return func(func(int, error) bool) {} },
-		"sum":    func(iter.Seq2[int, error]) {},
+		"add":     func(a, b int) int { return a + b },
+		"third":   func(x float64) float64 { return x / 3 },
+		"grow":    func(start float64, g growth) float64 { return start * (1 + g.Rate*float64(g.Years)) },
+		"years":   func(g growth) int { return g.Years },
+		"keys":    func(k mpreg.Kwargs) int { return len(k) },
+		"join":    func(times int, parts ...string) string { return strings.Repeat(strings.Join(parts, ""), times) },
+		"place":   func(o order) order { return o },
+		"same":    func(v any) any { return v },
+		"ticks":   func() iter.Seq2[any, error] { return func(func(any, error) bool) {} },
+		"ping":    func() {},
+		"fail":    func() error { return mpreg.Errorf(4001, "out of stock") },
+		"reserve": func() error { return shortage{3} },
+		"tenant":  func(ctx context.Context) string { return mpreg.InfoFromContext(ctx).Headers["tenant"] },
+		"count":   func(int) iter.Seq2[int, error] { return func(func(int, error) bool) {} },
+		"sum":     func(iter.Seq2[int, error]) {},
 		"store": func(name string, body io.Reader) (string, error) {
 			text, err := io.ReadAll(body)
 			return name + ":" + string(text), err
@@ -154,5 +162,24 @@ func TestTypeScriptClient(t *testing.T) {
 	const want = "3 200 200 4 7\nf:text f:blob a/b 50 {off}\n3\n200\n"
 	if diff := cmp.Diff(want, run(t, dir, "node", "--experimental-websocket", "websocket.js", websocket)); diff != "" {
 		t.Errorf("the websocket client (-want +got):\n%s", diff)
+	}
+}
+
+// TestPythonClient runs testdata/python with the models that datamodel-codegen generates, by the command in the guide.
+func TestPythonClient(t *testing.T) {
+	t.Parallel()
+	generator := testkit.Program(t, "MPREG_TEST_CODEGEN", "datamodel-codegen")
+	python := testkit.CurrentPython(t, "pydantic")
+	dir := t.TempDir()
+	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata/python")))
+	_, websocket := describedAPI(t, dir)
+	guide, err := os.ReadFile(testkit.Root("docs", "guides", "http.md"))
+	testkit.Must(t, err)
+	_, command, _ := strings.Cut(string(guide), "\ndatamodel-codegen ")
+	command, _, _ = strings.Cut(command, "\n")
+	run(t, dir, generator, strings.Fields(command)...)
+	out, err := python.Command(t.Context(), filepath.Join(dir, "main.py"), websocket).CombinedOutput()
+	if want := "Order 7 2000000000 /wA= 8 0.5 1\nshortage 3\n"; string(out) != want || err != nil {
+		t.Errorf("got %s, %v, want %s", out, err, want)
 	}
 }

@@ -15,14 +15,14 @@ func main() {
 	fmt.Println("grow", *must(c.GrowWithResponse(ctx, nil, []any{100, map[string]any{"rate": 0.5, "years": 2}})).JSON200)
 
 	var years YearsJSONBody
-	check(years.FromYearsJSONBody1(YearsJSONBody1{Years: new(4)}))
+	check(years.FromGrowthInput(GrowthInput{Years: new(4)}))
 	fmt.Println("years", *must(c.YearsWithResponse(ctx, nil, YearsJSONRequestBody(years))).JSON200)
 	var keys KeysJSONBody
 	check(keys.FromKeysJSONBody1(KeysJSONBody1{"a": 1, "b": "two"}))
 	fmt.Println("keys", *must(c.KeysWithResponse(ctx, nil, KeysJSONRequestBody(keys))).JSON200)
 	fmt.Println("join", *must(c.JoinWithResponse(ctx, nil, []any{2, "a", "b"})).JSON200)
 	var order PlaceJSONBody
-	check(order.FromPlaceJSONBody1(PlaceJSONBody1{Id: 7}))
+	check(order.FromOrderInput(OrderInput{Id: 7}))
 	fmt.Println("place", must(c.PlaceWithResponse(ctx, nil, PlaceJSONRequestBody(order))).JSON200.Id)
 
 	fmt.Println("tenant", *must(c.TenantWithResponse(ctx, &TenantParams{Header: &Header{"tenant:acme"}}, []any{})).JSON200)
@@ -33,9 +33,9 @@ func main() {
 	failed := must(c.FailWithResponse(ctx, nil, []any{}))
 	fmt.Println("fail", failed.StatusCode(), failed.JSONDefault.Error.Code, failed.JSONDefault.Error.Details.Executed)
 
-	graph := RunJSONRequestBody{Cmds: []Command{
+	graph := RunJSONRequestBody{Refs: new("explicit"), Cmds: []Command{
 		{Name: "start", Fun: "add", Args: &[]any{40, 60}},
-		{Name: "end", Fun: "grow", Args: &[]any{"start"}, Kwargs: &map[string]any{"rate": 0.5, "years": 2}},
+		{Name: "end", Fun: "grow", Args: &[]any{nil}, Refs: &map[string][]any{"/args/0": {"start"}}, Kwargs: &map[string]any{"rate": 0.5, "years": 2}},
 	}}
 	envelope := must(must(c.RunWithResponse(ctx, &RunParams{Envelope: new(true)}, graph)).JSON200.AsEnvelope())
 	fmt.Println("run", envelope.Results["end"])

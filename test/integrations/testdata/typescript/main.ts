@@ -23,9 +23,10 @@ console.log("fail", response.status, error?.error.code, error?.error.details.exe
 
 const { data } = await POST("/run", {
   body: {
+    refs: "explicit",
     cmds: [
       { name: "start", fun: "add", args: [40, 60] },
-      { name: "end", fun: "grow", args: ["start"], kwargs: { rate: 0.5, years: 2 } },
+      { name: "end", fun: "grow", args: [null], refs: { "/args/0": ["start"] }, kwargs: { rate: 0.5, years: 2 } },
     ],
   },
 });

@@ -1,12 +1,13 @@
 // Calls a node through the websocket client, with the types that openapi-typescript generates into api.ts.
 import { Cluster, Keywords } from "./mpreg.mjs";
-import type { paths } from "./api.js";
+import type { components, paths } from "./api.js";
 
 declare const process: { argv: string[] };
 const cluster = new Cluster<paths>(process.argv[2]);
 
 const sum: number = await cluster.with({ timeout: 60_000 }).call("add", 1, 2n);
-const order = await cluster.call("place", { id: 7, due: new Date(), lines: [{ rate: 1 }] as const });
+type Order = components["schemas"]["Order"];
+const order: Order = await cluster.call("place", { id: 7, due: new Date(), lines: [{ rate: 1 }] as const });
 console.log(
   sum,
   await cluster.call("grow", 100, { rate: 0.5, years: 2 }),
@@ -30,6 +31,8 @@ cluster.close();
 // The rest is only compiled.
 
 export async function accepted(numbers: AsyncIterable<number>, body: ReadableStream<Uint8Array>) {
+  const saved: Order = await cluster.call("place", order);
+  await cluster.call("place", { ...saved, next: saved });
   await cluster.call("grow", 100);
   await cluster.call("ping");
   await cluster.call("mixed", "v2", true);
@@ -51,6 +54,10 @@ export async function accepted(numbers: AsyncIterable<number>, body: ReadableStr
   await cluster.call("same", { any: ["value"] });
   const list: number[] = await cluster.call("count", 3);
   for await (const item of cluster.stream("count", 3)) list.push(item);
+}
+
+export function left(error: components["schemas"]["RegisteredError"]): number | undefined {
+  return error.code === 4002 ? error.details.data?.left : undefined;
 }
 
 export async function rejected(words: AsyncIterable<string>) {
