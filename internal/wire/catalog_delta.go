@@ -41,7 +41,7 @@ func (c *Catalog) Apply(d *Delta) *Catalog {
 		scratch = appendKey(scratch[:0], d.Added[i].Name, d.Added[i].Locs)
 		changes[string(scratch)] = i
 	}
-	next := &Catalog{Resources: c.Resources, Functions: c.Functions}
+	next := &Catalog{Resources: c.Resources, Functions: c.Functions, Weight: c.Weight}
 	next.Departures = d.Departures
 	if !d.SetsDepartures {
 		next.Departures = editDepartures(c.Departures, d.Departures)

@@ -21,6 +21,7 @@ func AppendCatalog(dst []byte, c *Catalog) ([]byte, error) {
 	}
 	t.certificates(c.Certificates)
 	t.slots(c.Functions)
+	t.weight(c.Weight)
 	return t.appendTo(dst), nil
 }
 
@@ -38,6 +39,7 @@ func (d *tableReader) catalog(text string) (*Catalog, error) {
 	tags := d.tags()
 	c.Departures = tags.departures
 	c.Certificates = tags.certificates
+	c.Weight = tags.weight
 	setSlots(c.Functions, tags.slots)
 	if err := d.end(); err != nil {
 		return nil, err

@@ -197,6 +197,7 @@ type catalogTags struct {
 	setsDepartures bool // they are a whole list rather than edits
 	certificates   []Certificate
 	slots          []uint16
+	weight         Weight
 }
 
 // tags reads the final TLVs.
@@ -215,6 +216,8 @@ func (d *tableReader) tags() (tags catalogTags) {
 			tags.certificates = readTLV(d, value, d.certificates)
 		case tag == tagSlots:
 			tags.slots = readTLV(d, value, d.slots)
+		case tag == tagWeight && d.label == catalogLabel:
+			tags.weight = readTLV(d, value, d.weight)
 		case tag%2 == 0:
 			d.fail("tlvs", "has unknown required tag %d", tag)
 		default:
@@ -224,16 +227,16 @@ func (d *tableReader) tags() (tags catalogTags) {
 	return tags
 }
 
-// readTLV decodes the value of a TLV. Bytes after the list are ignored, so that later versions can add to it.
-func readTLV[T any](d *tableReader, value string, read func() []T) []T {
+// readTLV decodes the value of a TLV. Bytes after its content are ignored, so that later versions can add to it.
+func readTLV[T any](d *tableReader, value string, read func() T) T {
 	rest := d.rest
 	d.rest = value
-	list := read()
+	decoded := read()
 	if d.err == nil {
 		d.skipped = d.skipped || d.rest != ""
 		d.rest = rest
 	}
-	return list
+	return decoded
 }
 
 // end rejects trailing bytes, and returns the first error.
