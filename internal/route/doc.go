@@ -18,6 +18,7 @@
 // with the fewest extra locs of their own. [Table.Choose] picks one:
 //
 //   - If the query has a key, rendezvous hashing decides.
+//   - If candidates are on nodes with a weight, each of those gets its share of the calls; see weight.go.
 //   - If the query lists nodes that hold the call's inputs, the candidate that holds the most bytes wins, unless it
 //     does clearly worse than another; see [Table.Prefer].
 //   - Otherwise the one of two random candidates with fewer calls in flight wins, unless the call would queue there
