@@ -33,6 +33,12 @@ func (p *Picker) choosePreferred(q *Query, tried []*route.Node) (cluster.Choice,
 	if miss != route.Found || choice.Forbidden {
 		return cluster.Choice{}, false
 	}
+	if choice.Surplus { // a weight outranks a preference, or a node that is alone in its zone would get all calls from there
+		other, miss := routes.Choose(&q.Query, tried)
+		if miss == route.Found && other.Usable() && !other.Forbidden && other.Target.Node != choice.Target.Node {
+			return other, true
+		}
+	}
 	choice.Preferred = true
 	if choice.NeedsComparison() {
 		choice = p.compareWithOthers(choice, q, preferred.Locs, tried)
@@ -74,7 +80,7 @@ func (p *Picker) compareWithOthers(choice cluster.Choice, q *Query, preferred []
 	}
 	choice = routes.Prefer(choice, other)
 	choice.Sole = choice.Sole && other.Target == nil
-	choice.Standby = standby
+	choice.Standby = choice.Standby || standby
 	return choice
 }
 
