@@ -35,8 +35,8 @@ const (
 // are ignored. WaitConverged also waits until nodes and clients have noticed their lost
 // connections, and until nodes that are joining pass their readiness probe.
 //
-// Call it after Kill, Restart, Partition, Register or SetResources before relying on the change
-// across the cluster. A client may still need to reconnect afterwards; see
+// Call it after Kill, Restart, Partition, Register, SetResources or SetWeight before relying on the
+// change across the cluster. A client may still need to reconnect afterwards; see
 // [mpreg.Client.Ready].
 //
 // If the cluster does not converge within a minute, WaitConverged calls t.Fatal with the
@@ -207,5 +207,5 @@ func offer(m mpreg.Member) string {
 		functions[i] = f.Name + fmt.Sprintf("%q", slices.Sorted(slices.Values(f.Locs)))
 	}
 	slices.Sort(functions)
-	return fmt.Sprintf("resources %q, functions %s", slices.Sorted(slices.Values(m.Resources)), strings.Join(functions, " "))
+	return fmt.Sprintf("resources %q, weight %q, functions %s", slices.Sorted(slices.Values(m.Resources)), m.Weight, strings.Join(functions, " "))
 }

@@ -2,6 +2,7 @@ package conformance_test
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/mpreg/mpreg"
@@ -112,4 +113,26 @@ func movedStream(c *cell) {
 	for range keys - 1 {
 		testkit.Within(c, "the end of the other streams", ends)
 	}
+}
+
+func weightedProvider(c *cell) {
+	c.ownCluster(mpreg.Config{})
+	canary := c.addNode(settings{config: mpreg.Config{Weight: "100%"}}, true)
+	wantCanary := func(when string, want bool) {
+		for range 10 {
+			p := c.newProbe()
+			req, r := c.startRunning(call("block", p.key), p)
+			p.release()
+			c.wantResult(c.await(req), "done")
+			if got := r.host == host(canary); got != want {
+				c.Fatalf("%s: the call ran on the weighted node: %t, want %t", when, got, want)
+			}
+		}
+	}
+	wantCanary("at 100%", true)
+	testkit.Must(c, canary.SetWeight("0%"))
+	testkit.Eventually(c, "the entry node knows the new weight", func() bool {
+		return slices.ContainsFunc(c.entry.Members(), func(m mpreg.Member) bool { return m.Weight == "0%" })
+	})
+	wantCanary("at 0%", false)
 }

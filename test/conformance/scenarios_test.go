@@ -41,6 +41,7 @@ var scenarios = []scenario{
 	{"drain/executor", drainExecutor, "A draining executor finishes its calls while new ones run elsewhere."},
 	{"drain/worker-moves", workerMoves, "A worker moves in its node's lame-duck period, even if its URL first leads back, and no call fails."},
 	{"routing/hang", hangingProvider, "A provider whose calls hang gets almost no more."},
+	{"routing/weight", weightedProvider, "A node with a weight of 100% gets every call, and one with 0% gets none while another node provides the function."},
 	{"routing/sharded", shardedFunction, "A sharded function needs a key, whose calls wait for its owner although another provider is idle."},
 	{"routing/regions", shardsAreNoReplicas, "A call must choose among registrations that have different values for a key."},
 	{"routing/moved-stream", movedStream, "A stream of a sharded function ends as unavailable after its key has moved."},

@@ -75,3 +75,32 @@ func TestReplicaCatalogs(t *testing.T) {
 		})
 	})
 }
+
+// TestWeightBesideRelease checks that a released node follows and relays a catalog with a weight, which it cannot merge.
+func TestWeightBesideRelease(t *testing.T) {
+	withRelease(t, func(t *testing.T, old, today *version) {
+		canary := serve(t, today, "canary", settings{weight: "0%"})
+		released := serve(t, old, "released", settings{peers: []*node{canary}})
+		client := nodetest.Connect(t, released.url, mpreg.Timeout(patience))
+		worker := testkit.RegisterWorker(t, canary.url, `{"fun":"first"}`)
+		for i := range 70 { // more changes than a node keeps unmerged
+			name := fmt.Sprint("f", i)
+			worker.Register(fmt.Sprintf(`{"fun":%q,"doc":"%0400d"}`, name, i))
+			testkit.Eventually(t, "the released node lists "+name, func() bool {
+				list, err := mpreg.Call[[]mpreg.FunctionInfo](t.Context(), client, "mpreg.functions")
+				testkit.Must(t, err)
+				return slices.ContainsFunc(list, func(f mpreg.FunctionInfo) bool { return f.Name == name })
+			})
+		}
+		released.awaitRoutes(canary)
+		later := nodetest.Connect(t, serve(t, today, "later", settings{peers: []*node{released}}).url, mpreg.Timeout(patience))
+		testkit.Eventually(t, "a later node lists the weight", func() bool {
+			members, err := mpreg.Call[[]mpreg.Member](t.Context(), later, "mpreg.peers")
+			testkit.Must(t, err)
+			return slices.ContainsFunc(members, func(m mpreg.Member) bool { return m.Name == "canary" && m.Weight == "0%" })
+		})
+		worker.Close()
+		testkit.Must(t, client.Close())
+		testkit.Must(t, later.Close())
+	})
+}

@@ -23,6 +23,7 @@ type settings struct {
 	ca      string // a file of CAs to trust
 	open    bool   // it has the token, and no authenticator
 	strict  bool
+	weight  string
 }
 
 // serve starts a node of a version. Its name is also a loc of all its functions, so
@@ -38,6 +39,9 @@ func serve(t *testing.T, v *version, name string, s settings) *node {
 	}
 	if s.ca != "" {
 		env += "MPREG_TLS_CA='" + s.ca + "'\n"
+	}
+	if s.weight != "" {
+		env += "MPREG_WEIGHT=" + s.weight + "\n"
 	}
 	if s.strict {
 		env += "MPREG_STRICT_SECURITY=true\n"
