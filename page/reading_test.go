@@ -158,3 +158,15 @@ func TestMarkup(t *testing.T) {
 	b.sees("#console", "f"+markup)
 	b.expect(injected, "0")
 }
+
+func TestWeightIsShown(t *testing.T) {
+	b := openFastBrowser(t)
+	s := nodetest.NewServer(t, mpreg.Config{Weight: "10%"})
+	page.Add(s)
+	nodetest.Run(t, s)
+	const weight = `document.querySelector(".weight")?.textContent ?? "none"`
+	b.open(home(s))
+	b.await(weight, "weight 10%")
+	testkit.Must(t, s.SetWeight(""))
+	b.await(weight, "none")
+}

@@ -202,3 +202,20 @@ func TestNoFunctions(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestPeersTableShowsWeights(t *testing.T) {
+	now := time.Now()
+	var out strings.Builder
+	members := []member{{Name: "a", State: "alive", Since: now}, {Name: "b", State: "alive", Since: now, Weight: "0%"}}
+	if err := peersTable(members, now).Write(&out, false); err != nil {
+		t.Fatal(err)
+	}
+	var last []string
+	for line := range strings.Lines(out.String()) {
+		fields := strings.Fields(line)
+		last = append(last, fields[len(fields)-1])
+	}
+	if diff := cmp.Diff([]string{"WEIGHT", "-", "0%"}, last); diff != "" {
+		t.Errorf("the last column (-want +got):\n%s", diff)
+	}
+}
