@@ -153,11 +153,9 @@ func TestStoredBaselines(t *testing.T) {
 
 // TestSavedFormat fails if mpreg check --save no longer writes the newest sample, so that a new format gets a sample too.
 func TestSavedFormat(t *testing.T) {
-	want := string(readStored(t, "testdata/stored/baselines/65eb1c99.json"))
+	want := string(readStored(t, "testdata/stored/baselines/842701ff.json"))
 	got := savedFrom(t, newStoredService().start(t))
 	got = strings.ReplaceAll(got, "github.com/mpreg/mpreg/cmd/mpreg.", "main.") // a test binary has the full path of package main
-	// The sample names the mirror types that advance had. Its schemas are the same.
-	got = strings.Replace(got, "(main.storedStage) main.storedStageOutput[main.storedStage]", "(int) main.storedStageOutput", 1)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("the format has changed: keep the sample, and add one for the new format (-sample +today):\n%s", diff)
 	}

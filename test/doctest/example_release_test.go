@@ -16,7 +16,7 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// These tests back docs/guides/releasing.md.
+// These tests back docs/guides/releasing.md and docs/reference/compatibility.md.
 
 type Cart struct {
 	Cents    int `json:"cents"`
@@ -36,6 +36,15 @@ const discountedTotal = 90
 func registerCheckout[C Cart | renamedCart](s *mpreg.Server) {
 	s.MustRegister("cart", func() C { return C(Cart{Cents: 100, Discount: 10}) })
 	s.MustRegister("total", func(c C) int { return Cart(c).Cents - Cart(c).Discount })
+}
+
+func provideCheckout(s *mpreg.Server) error {
+	registerCheckout[Cart](s)
+	return nil
+}
+
+func TestContract(t *testing.T) {
+	mpregtest.CheckContract(t, "testdata/contract.json", provideCheckout)
 }
 
 // checkout is a workflow of two calls, by a caller whose cart has the type C.
@@ -218,26 +227,17 @@ func TestReleaseOutOfRotation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRollout(t)
 		all := []string{"node-1", "node-2", "node-3"}
-		release := mpreg.At("release=1")
-		defer r.keepCalling(r.client.With(release), checkout[Cart])()
+		defer r.keepCalling(r.client, checkout[Cart])()
 		server := r.Node(1).Server()
 
-		err := server.SetResources("zone=a") // all of its resources except the release
-
-		testkit.Must(t, err)
+		testkit.Must(t, server.SetWeight("0%"))
 		r.WaitConverged()
-		r.wantNodes("calls at the release", all[1:], release)
-		r.wantNodes("calls without locs", all)
+		r.wantNodes("calls", all[1:])
 		r.wantNodes("pinned calls", all[:1], mpreg.OnNode("node-1"))
 
-		testkit.Must(t, server.SetResources("zone=a", "release=1"))
+		testkit.Must(t, server.SetWeight(""))
 		r.WaitConverged()
-		r.wantNodes("calls after the node's return", all, release)
-
-		for _, function := range []string{"cart", "total", "where"} {
-			testkit.Must(t, server.UnregisterAndWait(t.Context(), function))
-		}
-		r.wantNodes("calls of an unregistered function", all[1:])
+		r.wantNodes("calls after the node's return", all)
 	})
 }
 

@@ -40,6 +40,9 @@ func TestFirstServices(t *testing.T) {
 	awaitNode(t, os.Getenv("MPREG_URL"))
 	session(t, page.section(t, "Run them"))
 	session(t, page.section(t, "Test a crash"))
+	contract := page.section(t, "Test the contract")
+	contract.text = strings.Replace(contract.text, "$ go test -run Contract\n", "$ ! go test -run Contract\n", 1) // the first run fails
+	session(t, contract)
 
 	graph := page.section(t, "Call both in one request")
 	extendBuy(t, graph)

@@ -2,6 +2,7 @@ package doctest_test
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/internal/testkit"
 	"github.com/mpreg/mpreg/internal/testkit/nodetest"
+	"github.com/mpreg/mpreg/mpregtest"
 )
 
 // A typeChange is a function whose parameter has another type in the next release.
@@ -30,7 +32,7 @@ func changeOf[Before, After any]() typeChange {
 	}
 }
 
-// TestReleaseChecks verifies what docs/guides/releasing.md says that each check finds.
+// TestReleaseChecks verifies what docs/reference/compatibility.md says that each check finds.
 func TestReleaseChecks(t *testing.T) {
 	testkit.Slow(t)
 	install(t)
@@ -56,16 +58,16 @@ func TestReleaseChecks(t *testing.T) {
 	}{
 		{"renamed optional field", changeOf[Cart, renamedCart](), true, false},
 		{"narrower integer", changeOf[int64, int32](), true, true},
-		{"signed integer", changeOf[uint64, int64](), false, false},
-		{"range rule", changeOf[plain, bounded](), false, false},
+		{"signed integer", changeOf[uint64, int64](), true, false},
+		{"range rule", changeOf[plain, bounded](), true, false},
 		{"string to time", changeOf[string, time.Time](), true, true},
 		{"string to bytes", changeOf[string, []byte](), true, true},
-		{"string to addr", changeOf[string, netip.Addr](), false, false},
+		{"string to addr", changeOf[string, netip.Addr](), true, false},
 		{"map keys", changeOf[map[string]int, map[int]int](), true, true},
-		{"narrower map keys", changeOf[map[int64]int, map[int8]int](), false, false},
-		{"string to string option", changeOf[text, quoted](), false, false},
-		{"format of map keys", changeOf[map[string]int, map[netip.Addr]int](), false, false},
-		{"cbor tag", changeOf[plain, tagged](), false, false},
+		{"narrower map keys", changeOf[map[int64]int, map[int8]int](), true, false},
+		{"string to string option", changeOf[text, quoted](), true, false},
+		{"format of map keys", changeOf[map[string]int, map[netip.Addr]int](), true, false},
+		{"cbor tag", changeOf[plain, tagged](), true, false},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			server := nodetest.Serve(t, mpreg.Config{})
@@ -88,11 +90,11 @@ func TestReleaseChecks(t *testing.T) {
 	}
 }
 
-// TestReleaseCommands runs the guide's commands, before and after the release is deleted from the saved file.
+// TestReleaseCommands runs the manual's commands, before and after the release is deleted from the saved file.
 func TestReleaseCommands(t *testing.T) {
 	testkit.Slow(t)
 	install(t)
-	d := read(t, "docs/guides/releasing.md")
+	d := read(t, "docs/reference/cli.md").section(t, "mpreg check")
 	t.Chdir(t.TempDir())
 	production := nodetest.Serve(t, mpreg.Config{Resources: []string{"release=1"}})
 	registerCheckout[Cart](production)
@@ -112,4 +114,24 @@ func TestReleaseCommands(t *testing.T) {
 	testkit.Must(t, os.WriteFile("functions.json", []byte(edited), 0o600))
 	wantCommand(t, command+wantStatus, output)
 	wantCommand(t, command+" --node staging"+wantStatus, output)
+}
+
+// A failureLog records the failures of a test.
+type failureLog struct {
+	testing.TB
+	text string
+}
+
+func (l *failureLog) Errorf(format string, args ...any) { l.text = fmt.Sprintf(format, args...) }
+
+// TestReleaseBreaksContract checks what the guide says that TestContract prints for release 2.
+func TestReleaseBreaksContract(t *testing.T) {
+	log := &failureLog{TB: t}
+	mpregtest.CheckContract(log, "testdata/contract.json", func(s *mpreg.Server) error {
+		registerCheckout[renamedCart](s)
+		return nil
+	})
+	if want := read(t, "docs/guides/releasing.md").block(t, "text"); !strings.Contains(log.text, want) {
+		t.Errorf("got %s, want %s", log.text, want)
+	}
 }
