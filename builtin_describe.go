@@ -41,7 +41,7 @@ func registeredErrors() json.RawMessage {
 // describe implements mpreg.describe.
 func (s *Server) describe(ctx context.Context, name string) ([]listedDescription, error) {
 	if d := s.offers.DescribeBuiltin(name); len(d) > 0 {
-		return convert(d, func(d registry.Description) listedDescription { return listedDescription{Description: exportDescription(d)} }), nil
+		return []listedDescription{{Description: exportDescription(d[0])}}, nil
 	}
 	list, err := s.describeCluster(ctx, name)
 	if err != nil {

@@ -162,7 +162,7 @@ func TestDescribeRequired(t *testing.T) {
 	testkit.Must(t, r.Register("free", func(free) {}))
 	testkit.Must(t, r.Register("strict", func(strict) {}))
 	for name, want := range map[string]string{
-		"free":   `{"default":{},"description":"optional","properties":{"rate":{"allOf":[{"maximum":1}],"type":"number","x-rules":"lte=1"}},` +
+		"free": `{"default":{},"description":"optional","properties":{"rate":{"allOf":[{"maximum":1}],"type":"number","x-rules":"lte=1"}},` +
 			`"type":"object","x-struct":"mpreg_test.free"}`,
 		"strict": `{"properties":{"rate":{"allOf":[{"maximum":1}],"type":"number","x-rules":"required,lte=1"}},"required":["rate"],` +
 			`"type":"object","x-struct":"mpreg_test.strict"}`,

@@ -61,7 +61,7 @@ func TestVerdicts(t *testing.T) {
 				case passes && wrong != nil:
 					t.Errorf("the contract test passes, but the value is not %s: %q", c.want, wrong)
 				case !passes && wrong == nil && c.harmless == "":
-					t.Errorf("the contract test fails, but every call is right")
+					t.Error("the contract test fails, but every call is right")
 				}
 			})
 		}

@@ -49,7 +49,5 @@ func TestContract(t *testing.T) {
 	testkit.Must(t, os.WriteFile(file, append(text, ' '), 0o600)) // or else it is not compared
 	if out := run(t, program, "TestContract", "FILE="+file); !strings.Contains(out, "--- PASS") {
 		t.Errorf("without a change:\n%s", out)
-	} else {
-		t.Log(out[strings.Index(out, "--- PASS"):])
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -210,7 +211,7 @@ func TestCompare(t *testing.T) {
 			t.Errorf("saved %s, provider %s: got %q, want %q", c.callers, c.provider, got, c.saved)
 		}
 		for _, compatible := range []*contract.Description{own, worker} {
-			if got := append(def.Compare(compatible).Differences, saved.Compare(compatible).Differences...); got != nil {
+			if got := slices.Concat(def.Compare(compatible).Differences, saved.Compare(compatible).Differences); got != nil {
 				t.Errorf("%s is incompatible with %s: %q", c.callers, compatible.Params, got)
 			}
 		}

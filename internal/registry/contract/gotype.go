@@ -24,7 +24,7 @@ func FromType(t, kwargs reflect.Type, form *generated.Form, encoded func(reflect
 			return nil, err
 		}
 		s, err := parseSchema(data, nil)
-		(&annotator{received, form, make(map[reflect.Type]*schema), make(map[*schema]bool)}).annotate(s, t)
+		(&annotator{received, form, make(map[*schema]bool)}).annotate(s, t)
 		return s, err
 	}
 	values := valuesOf(t)
@@ -95,40 +95,30 @@ func valueOf(t reflect.Type) value {
 	return value{t, false}
 }
 
-// An annotator adds to a schema what only its Go type can tell: which opaque parts are interfaces
-// or recursive, and which fields are pointers, and so optional.
+// An annotator adds to a schema what only its Go type can tell: which opaque parts are interfaces, and which fields are
+// pointers, and so optional.
 type annotator struct {
-	received  bool                     // the stub decodes the value
-	form      *generated.Form          // may be nil
-	enclosing map[reflect.Type]*schema // the types around the current one
-	done      map[*schema]bool         // the descriptions of structs
+	received bool             // the stub decodes the value
+	form     *generated.Form  // may be nil
+	done     map[*schema]bool // the descriptions of structs
 }
 
 func (a *annotator) annotate(s *schema, t reflect.Type) {
 	if s == nil {
 		return
 	}
-	nilable := t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice || t.Kind() == reflect.Map
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	defer func(wire wireForm) { s.wire = wire }(s.wire) // the number belongs to the field, and not to its type
-	switch outer, own := a.enclosing[t], a.form.Methods(t); {
-	case outer != nil && s.opaque(): // makes the schema cyclic; a comparison ends with the provider's, which is finite
-		*s = *outer
-		if s.Type = slices.DeleteFunc(slices.Clone(s.Type), func(kind string) bool { return kind == "null" }); nilable {
-			s.Type = append(s.Type, "null")
-		}
+	switch own := a.form.Methods(t); {
 	case s.opaque():
 		s.isInterface = t.Kind() == reflect.Interface
 	case a.received && own.Decode.IsJSON() && !own.Encode.IsJSON():
-		*s = schema{}
+		*s = schema{wire: s.wire}
 	case a.received && own.Decode == marshaler.Text && own.Encode != marshaler.Text:
-		*s = schema{Type: typeNames{"null", "string"}}
+		*s = schema{Type: typeNames{"null", "string"}, wire: s.wire}
 	default:
-		a.enclosing[t] = s
 		a.annotateParts(s, t)
-		a.enclosing[t] = outer
 	}
 }
 

@@ -37,62 +37,47 @@ func (d *Description) AddTo(table *schemadefs.Table) {
 	}
 }
 
-// Extended returns e, for the descriptions that embed it.
-func (e *Extension) Extended() *Extension { return e }
+// ErrorList returns a pointer to e.Errors, for the descriptions that embed e.
+func (e *Extension) ErrorList() *json.RawMessage { return &e.Errors }
 
 // A shareable is a pointer to a description.
 type shareable[D any] interface {
 	*D
 	Schemas() []*json.RawMessage
-	Extended() *Extension
+	ErrorList() *json.RawMessage
 }
 
-func errorsOf[D any, P shareable[D]](d P) []*json.RawMessage {
-	return []*json.RawMessage{&d.Extended().Errors}
+// numbered returns the schemas in list in the order of their numbers. The lists of errors come last, so that a reader may
+// ignore them.
+func numbered[D any, P shareable[D]](list []D) []*json.RawMessage {
+	var schemas, errs []*json.RawMessage
+	for i := range list {
+		schemas, errs = append(schemas, P(&list[i]).Schemas()...), append(errs, P(&list[i]).ErrorList())
+	}
+	return slices.DeleteFunc(append(schemas, errs...), func(schema *json.RawMessage) bool { return !isSchema(*schema) })
 }
 
-// Share replaces each repeated schema in list with its number. Lists of errors have numbers of their own.
+// Share replaces each repeated schema in list with its number.
 func Share[D any, P shareable[D]](list []D) {
-	share(list, P.Schemas)
-	share(list, errorsOf[D, P])
-}
-
-func share[D any, P ~*D](list []D, schemas func(P) []*json.RawMessage) {
 	var set schemaSet
 	var numbers []json.RawMessage
-	for i := range list {
-		for _, schema := range schemas(&list[i]) {
-			if !isSchema(*schema) {
-				continue
-			}
-			if id := set.id(*schema); id < len(numbers) {
-				*schema = numbers[id]
-			} else {
-				numbers = append(numbers, strconv.AppendInt(nil, int64(id), 10))
-			}
+	for _, schema := range numbered[D, P](list) {
+		if id := set.id(*schema); id < len(numbers) {
+			*schema = numbers[id]
+		} else {
+			numbers = append(numbers, strconv.AppendInt(nil, int64(id), 10))
 		}
 	}
 }
 
 // Resolve undoes [Share]. Repeats share their memory. A number that refers to nothing remains, as an invalid schema.
 func Resolve[D any, P shareable[D]](list []D) {
-	resolve(list, P.Schemas)
-	resolve(list, errorsOf[D, P])
-}
-
-func resolve[D any, P ~*D](list []D, schemas func(P) []*json.RawMessage) {
 	var spelled []json.RawMessage
-	for i := range list {
-		for _, schema := range schemas(&list[i]) {
-			switch text := *schema; {
-			case !isSchema(text):
-			case text[0] < '0' || text[0] > '9':
-				spelled = append(spelled, text)
-			default:
-				if n, err := strconv.Atoi(string(text)); err == nil && n < len(spelled) {
-					*schema = spelled[n]
-				}
-			}
+	for _, schema := range numbered[D, P](list) {
+		if text := *schema; text[0] < '0' || text[0] > '9' {
+			spelled = append(spelled, text)
+		} else if n, err := strconv.Atoi(string(text)); err == nil && n < len(spelled) {
+			*schema = spelled[n]
 		}
 	}
 }
