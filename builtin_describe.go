@@ -3,7 +3,9 @@ package mpreg
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/mpreg/mpreg/internal/admission"
@@ -24,17 +26,26 @@ type listedDescription struct {
 	contract.Extension
 }
 
-func sharesSchemas(ctx context.Context) bool {
-	return InfoFromContext(ctx).Headers[contract.SharedHeader] == contract.SharedValue
+// An errorList is the value of [contract.Extension.Errors] after a number of registrations.
+type errorList struct {
+	count int
+	text  json.RawMessage
 }
+
+// lastErrorList saves building the schemas of all errors again for each function.
+var lastErrorList atomic.Pointer[errorList]
 
 // registeredErrors returns the value of [contract.Extension.Errors].
 func registeredErrors() json.RawMessage {
+	if last := lastErrorList.Load(); last != nil && last.count == len(maps.Collect(apperr.Registered())) {
+		return last.text
+	}
 	list := []contract.Error{}
 	for id, t := range apperr.Registered() {
 		list = append(list, contract.Error{Code: int(id.Code), Package: id.Package, Name: id.Name, Data: gofunc.ResultSchema(t)})
 	}
 	text, _ := json.Marshal(list) // the schemas are valid
+	lastErrorList.Store(&errorList{len(list), text})
 	return text
 }
 
@@ -48,7 +59,14 @@ func (s *Server) describe(ctx context.Context, name string) ([]listedDescription
 		return nil, err
 	}
 	limit := s.node.Config.MaxMessageBytes
-	if sharesSchemas(ctx) {
+	isShared := InfoFromContext(ctx).Headers[contract.SharedHeader] == contract.SharedValue
+	// Without sharing, each shard would repeat the errors. And an error may belong to a function that is hidden from the caller.
+	if !isShared || s.visibleTo(ctx) != nil {
+		for i := range list {
+			list[i].Errors = nil
+		}
+	}
+	if isShared {
 		contract.Share(list)
 		limit = max(limit, wire.MaxMessage) // for OpenAPI, the result never becomes a message
 	}
@@ -104,10 +122,7 @@ func (s *Server) describeLocal(ctx context.Context, quota *admission.Quota, name
 		return nil, err
 	}
 	defer done()
-	var extension contract.Extension
-	if sharesSchemas(ctx) { // or else each shard would repeat the errors
-		extension = contract.Extension{Detailed: true, Errors: registeredErrors()}
-	}
+	extension := contract.Extension{Detailed: true, Errors: registeredErrors()}
 	var list []listedDescription
 	for d := range s.offers.Registry.Descriptions(name) {
 		if err := ctx.Err(); err != nil {
@@ -126,7 +141,8 @@ func (s *Server) describeVersions(ctx context.Context, name string, local []list
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/5*4)
 		defer cancel()
 	}
-	showsNodes := s.mayListPeers(ctx)
+	visible := s.visibleTo(ctx)
+	showsNodes := visible == nil || visible("mpreg.peers")
 	byNode := map[string][]listedDescription{s.node.ID: local}
 	for _, v := range s.cluster.List.Versions(name) {
 		described, asked := byNode[v.Describer]
@@ -144,9 +160,6 @@ func (s *Server) describeVersions(ctx context.Context, name string, local []list
 			continue
 		}
 		d := described[i]
-		if !sharesSchemas(ctx) {
-			d.Extension = contract.Extension{}
-		}
 		if v.Disputed && showsNodes {
 			d.Nodes = convert(v.Providers, func(p cluster.Provider) string { return p.Name })
 		}
@@ -162,16 +175,6 @@ func describeRemote(ctx context.Context, node, name string) ([]listedDescription
 	contract.Resolve(list)
 	sortByLocs(list)
 	return list, err
-}
-
-// mayListPeers reports whether mpreg.peers is visible to the caller, who may then learn the names of nodes.
-func (s *Server) mayListPeers(ctx context.Context) bool {
-	filter := s.node.Options.AccessFile
-	if filter == nil {
-		return true
-	}
-	visible := filter.MayList(invoke.OriginOf(ctx).AccessCaller())
-	return visible == nil || visible("mpreg.peers")
 }
 
 func sortByLocs(list []listedDescription) {

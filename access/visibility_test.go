@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -33,11 +34,14 @@ func guard(t *testing.T, log *testkit.Journal, entries ...string) []mpreg.Server
 	return file.Options(log.Logger())
 }
 
+var errNoSalary = errors.New("no secret salary")
+
 // hiding starts a gateway in front of a node without an access file. Nothing that contains "secret" may reach the
 // caller with the token "app". The gateway has the other node hold every intermediate result.
 func hiding(t *testing.T) *mpreg.Server {
 	t.Helper()
 	behind := nodetest.NewServer(t, mpreg.Config{Name: "behind", Resources: []string{"us"}}, mpreg.WithToken("node"))
+	mpreg.RegisterError(2701, errNoSalary)
 	testkit.Must(t, behind.Register("open", func() {}, "eu"))
 	testkit.Must(t, behind.Register("payroll", mpreg.Func(func() {}, mpreg.Doc("secret")), "secret-1"))
 	testkit.Must(t, behind.Register("pad", func(s string) []string { return []string{s, strings.Repeat("x", 1<<10)} }))
@@ -215,6 +219,19 @@ func TestRoutingCannotBypassLocs(t *testing.T) {
 		}
 		if _, err := client.Call(t.Context(), "echo", 1); err != nil {
 			t.Errorf("%s, function without locs: %v", token, err)
+		}
+	}
+}
+
+func TestOpenAPIListsErrorsOnlyWithAllFunctions(t *testing.T) {
+	s := hiding(t)
+	for token, want := range map[string]bool{"app": false, "ops": true} {
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/openapi.json", nil)
+		request.Header.Set("Authorization", "Bearer "+token)
+		response := httptest.NewRecorder()
+		s.HTTP().ServeHTTP(response, request)
+		if text := response.Body.String(); response.Code != http.StatusOK || strings.Contains(text, errNoSalary.Error()) != want {
+			t.Errorf("as %s: got %s, want the error in it: %t", token, text, want)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/mpreg/mpreg"
 	"github.com/mpreg/mpreg/codec"
@@ -93,4 +94,19 @@ func TestEvolution(t *testing.T) {
 	crosses[*newpb.NewValue, *oldpb.NewValue](t, c, "value", true, &newpb.NewValue{State: 1}, reported("error"), safe(`{"state":1}`))
 	crosses[*oldpb.RenamedValue, *newpb.RenamedValue](t, c, "renamed-value", false, &oldpb.RenamedValue{State: 1},
 		reported("error"), safe(`{"state":"SETTLED"}`))
+}
+
+// A stored baseline lists no fields where a message contains itself.
+func TestBaselineOfRecursiveMessage(t *testing.T) {
+	var r mpreg.Registry
+	must(0, r.Register("f", func(m *descriptorpb.DescriptorProto) *descriptorpb.DescriptorProto { return m }))
+	current := description(r.Describe("f")[0])
+	for _, kind := range []string{"", `,"x-protobuf-type":"message"`} {
+		schema := json.RawMessage(`{"type":["null","object"],"properties":{"nested_type":{"type":"array","items":` +
+			`{"type":"object","title":"google.protobuf.DescriptorProto"` + kind + `}}}}`)
+		stored := &contract.Description{Params: []json.RawMessage{schema}, Result: schema}
+		if got := must(contract.FromDescription(stored, nil)).Compare(current).Differences; got != nil {
+			t.Errorf("got %q", got)
+		}
+	}
 }

@@ -106,6 +106,14 @@ func (m *Method) ConflictWith(description string) string {
 	return ""
 }
 
+// ResultsForm names what [Method.ConflictWith] requires of several results, apart from their names.
+func (m *Method) ResultsForm() string {
+	if slices.ContainsFunc(m.Returned, isUnnamed) {
+		return fmt.Sprint(len(m.Returned), " unnamed results")
+	}
+	return "several results"
+}
+
 // isUnnamed reports whether the generator has numbered a result, which is then known only by its place.
 func isUnnamed(name string) bool { return strings.TrimRight(name, "0123456789") == "result" }
 

@@ -11,6 +11,9 @@ import (
 	"github.com/mpreg/mpreg/internal/gofunc"
 )
 
+// pythonType is the keyword that names the type of a field for datamodel-codegen.
+const pythonType = "x-python-type"
+
 // portable rewrites a JSON Schema into an equivalent one that client generators read correctly.
 func portable(schema json.RawMessage) any {
 	var tree any
@@ -34,14 +37,18 @@ func portableTree(tree any) any {
 	if !ok {
 		return tree
 	}
-	for _, keyword := range gofunc.OwnKeywords {
-		delete(s, keyword)
-	}
+	delete(s, gofunc.KeywordMark)
 	if ref, ok := s["$ref"].(string); ok {
 		return portableReference(s, schemasPrefix+path.Base(ref))
 	}
 	if isUint64(s) { // before the validation rules add their own bounds
 		s["format"] = "uint64" // or else the generated type is signed
+	}
+	if s["contentEncoding"] == "base64" {
+		s[pythonType] = "bytes" // or else the generated field is text, and bytes that arrive in CBOR are read as UTF-8
+	}
+	if name, ok := s[pythonType].(string); ok && hasType(s, "null") {
+		s[pythonType] = name + " | None"
 	}
 	portableChildren(s)
 	flattenRules(s)

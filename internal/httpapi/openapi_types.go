@@ -2,9 +2,9 @@ package httpapi
 
 import (
 	"encoding/json"
-	"strconv"
 	"strings"
 
+	"github.com/mpreg/mpreg/internal/gofunc"
 	"github.com/mpreg/mpreg/internal/registry/contract"
 	"github.com/mpreg/mpreg/internal/schemadefs"
 )
@@ -13,7 +13,7 @@ const schemasPrefix = "#/components/schemas/"
 
 // nameTypes makes the offers of functions refer to their structs, and returns the schemas of the document's components.
 func nameTypes(functions []*lookup) object {
-	var table schemadefs.Table
+	table := schemadefs.Table{Omit: gofunc.ContractKeywords}
 	var errorLists []json.RawMessage
 	// Generators declare types for their clients and for each operation.
 	reserved := []string{"Error", "Envelope", "Command", "RegisteredError", "Client", "ClientOption", "RunResponse", "RunParams"}
@@ -59,13 +59,12 @@ func structSchema(def json.RawMessage) map[string]any {
 func registeredErrorSchema(errs []contract.Error) object {
 	var alternatives []any
 	for _, e := range errs {
-		details := object{"error_name": object{"type": "string", "const": e.Name}}
+		details := object{"error_name": object{"type": "string", "const": e.Name}, "error_package": object{"type": "string", "const": e.Package}}
 		if e.Data != nil {
 			details["data"] = portable(e.Data)
 		}
 		alternatives = append(alternatives, object{
 			"type": "object", "required": []string{"code", "details"},
-			"description": strconv.Quote(e.Name) + ", registered by " + strconv.Quote(e.Package),
 			"properties": object{
 				"code":    object{"type": "integer", "const": e.Code},
 				"details": object{"type": "object", "required": []string{"error_name"}, "properties": details},

@@ -24,6 +24,8 @@ const (
 
 // A Table collects schemas. The zero value is ready to use.
 type Table struct {
+	Omit []string // keywords to remove
+
 	roots   map[rootKey]*part
 	structs []*part
 	texts   map[string]string // each once, because most schemas repeat the structs of others
@@ -95,6 +97,9 @@ func (r *reader) walk(owner *part, node any) {
 		r.walk(owner, item)
 	}
 	schema, _ := node.(map[string]any)
+	for _, keyword := range r.Omit {
+		delete(schema, keyword)
+	}
 	if target := r.structAt(schema); target != nil {
 		schema["$ref"] = Prefix + r.blank
 		owner.targets = append(owner.targets, target)
@@ -107,6 +112,9 @@ func (r *reader) walk(owner *part, node any) {
 	properties, _ := schema["properties"].(map[string]any)
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		r.walk(owner, properties[key])
+	}
+	if keys := schema["propertyNames"]; keys != nil {
+		r.walk(owner, keys)
 	}
 }
 

@@ -192,7 +192,7 @@ func checkKeyword(name string, value any) (valid, known bool) {
 		valid = true
 	case "enum", "examples":
 		valid = isList
-	case "title", "description", "format", "pattern", "contentEncoding", "contentMediaType", schemadefs.NameKeyword:
+	case "title", "description", "format", "pattern", "contentEncoding", "contentMediaType", "x-python-type", schemadefs.NameKeyword:
 		valid = isString(value)
 	case "type":
 		valid = isTypeName(value) || (len(list) > 0 && all(list, isTypeName))

@@ -39,6 +39,19 @@ func (impl) F#(ctx context.Context, p Profile#) (bool, error) { return p == stor
 const (Open# Status# = iota; Paid#)
 func (impl) F#(ctx context.Context, status Status#) (bool, error) { return status == Paid#, nil }`
 
+	// byName has an enum with text methods.
+	byName = `type Status# int
+const (Open# Status# = iota; Paid#)
+var names# = []string{"Open", "Paid"}
+func (s Status#) MarshalText() ([]byte, error) { return []byte(names#[s]), nil }
+func (s *Status#) UnmarshalText(text []byte) error {
+	if *s = Status#(slices.Index(names#, string(text))); *s < 0 { return fmt.Errorf("no status %s", text) }
+	return nil
+}
+type In# struct { S Status# 'json:"s,omitempty"' }
+`
+	takesByName = byName + `func (impl) F#(ctx context.Context, in In#) (string, error) { return names#[in.S], nil }`
+
 	tree = `type Tree# struct { Size int; Parts []Tree# }
 func (impl) F#(ctx context.Context, tree Tree#) (int, error) { return tree.Parts[0].Parts[0].Size, nil }`
 	treeCall = `return s.F#(ctx, Tree#{Parts: []Tree#{{Parts: []Tree#{{Size: 7}}}}})`
@@ -108,7 +121,46 @@ var changes = []change{
 		report: "the constant Paid", onlyGenerated: true,
 	},
 
+	{
+		name: "insert a constant and rename its type", source: status, call: `return s.F#(ctx, Paid#)`, want: "true",
+		edits: []string{"; Paid#", "; Held#; Paid#", "Status#", "State#"}, report: "the constant Paid", onlyGenerated: true,
+	},
+	{
+		name: "insert a constant and rename the next", source: status, call: `return s.F#(ctx, Paid#)`, want: "true",
+		edits: []string{"; Paid#", "; Held#; Settled#", "Paid#", "Settled#"}, report: "no such iota constant", onlyGenerated: true,
+	},
+	{
+		name: "number constants by hand", source: status, call: `return s.F#(ctx, Paid#)`, want: "true",
+		edits: []string{"iota; Paid#", "1; Paid# Status# = 2"}, report: "no such iota constant", onlyGenerated: true,
+	},
+	{
+		name: "insert a constant that is sent by name", source: takesByName, call: `return s.F#(ctx, In#{Paid#})`, want: "Paid",
+		edits: []string{"; Paid#", "; Held#; Paid#", `"Paid"`, `"Held", "Paid"`},
+	},
+	{
+		name: "replace the zero of an enum that is sent by name", source: takesByName, call: `return s.F#(ctx, In#{Open#})`, want: "Open",
+		edits:  []string{"Open# Status# = iota", "Held# Status# = iota; Open#", `"Open"`, `"Held", "Open"`},
+		report: "is no longer the zero value", onlyGenerated: true,
+	},
+
 	// Retyping.
+	{
+		name: "take raw JSON for bytes", source: "type In# struct { B []byte }\n" + `func (impl) F#(ctx context.Context, in In#) (string, error) { return string(in.B), nil }`,
+		call: `return s.F#(ctx, In#{[]byte("[1]")})`, edits: []string{"B []byte", "B json.RawMessage"}, want: "[1]", report: "callers may send bytes",
+	},
+	{
+		name: "widen the bytes of an array", source: takes("[2]byte"), call: `return s.F#(ctx, [2]byte{1, 2})`, edits: []string{"byte", "int"},
+		want: "[1 2]", report: "(bytes in CBOR)",
+	},
+	{
+		name: "make a field with a rule a pointer", call: `return s.F#(ctx, In#{})`, edits: []string{"N int", "N *int"}, want: "true", report: `rule "min=1"`,
+		source: `type In# struct { N int 'validate:"omitempty,min=1"' }` + "\n" + `func (impl) F#(ctx context.Context, in In#) (bool, error) { return true, nil }`,
+	},
+	{
+		name: "stop taking a pointer", call: `return s.F#(ctx, nil)`, edits: []string{"*In#", "In#", "ctx, nil", "ctx, In#{}"}, want: "true",
+		source: "type In# struct { N int }\n" + `func (impl) F#(ctx context.Context, in *In#) (bool, error) { return true, nil }`,
+		report: "callers may send null", harmless: "a plain function takes null for its last struct",
+	},
 	{name: "widen an argument", source: takes("int32"), call: `return s.F#(ctx, -1<<31)`, edits: []string{"int32", "int64"}, want: "-2147483648"},
 	{name: "narrow a result", source: gives("int64", "7"), call: noArguments, edits: []string{"int64", "int32"}, want: "7"},
 	{name: "name a string", source: "type ID# string\n" + takes("string"), call: `return s.F#(ctx, "a")`, edits: []string{"x string", "x ID#"}, want: "a"},
@@ -135,11 +187,11 @@ var changes = []change{
 	},
 	{
 		name: "turn seconds into a duration", source: takes("int64"), call: `return s.F#(ctx, 30)`, edits: []string{"int64", "time.Duration"},
-		want: "30", report: "callers may send an integer, but the function takes a value of type Duration",
+		want: "30", report: "(Duration)",
 	},
 	{
 		name: "parse a string", source: takes("string"), call: `return s.F#(ctx, "db")`, edits: []string{"x string", "x netip.Addr", `"db"`, "netip.Addr{}"},
-		want: "db", report: "callers may send a string, but the function takes a value of type Addr",
+		want: "db", report: "callers may send a string, but the function takes a string (Addr)",
 	},
 	{
 		name: "turn a string into bytes", source: gives("string", `"abcd"`), call: `v, err := s.F#(ctx); return string(v), err`,
@@ -151,11 +203,19 @@ var changes = []change{
 	},
 	{
 		name: "quote a number", source: takesField(`string 'json:"n"'`), call: `return s.F#(ctx, In#{N: "a"})`,
-		edits: []string{`N string 'json:"n"`, `N int 'json:"n,string"`, `"a"`, "0"}, want: "{a}", report: "takes a value of type quoted int",
+		edits: []string{`N string 'json:"n"`, `N int 'json:"n,string"`, `"a"`, "0"}, want: "{a}", report: "(quoted int",
 	},
 	{
 		name: "return a list", source: gives("int", "7"), call: noArguments, edits: []string{"(int,", "([]int,", "7", "[]int{7}"}, want: "7",
 		report: "the function may return a list",
+	},
+
+	{
+		name: "join results in a struct", call: `net, tax, err := s.F#(ctx); return net + tax, err`, want: "119",
+		source: `type Sum# struct { Net int 'json:"net"'; Tax int 'json:"tax"' }` + "\n" +
+			`func (impl) F#(ctx context.Context) (net int, tax int, err error) { return 100, 19, nil }`,
+		edits:  []string{"net int, tax int, err error", "Sum#, error", "100, 19", "Sum#{100, 19}", "net, tax, err", "v, err", "net + tax", "v.Net + v.Tax"},
+		report: "callers expect an object (several results)", onlyGenerated: true,
 	},
 
 	// Adding.

@@ -24,8 +24,8 @@ func TestVerdicts(t *testing.T) {
 	testkit.SkipIfShort(t, "building two programs")
 	before, after := build(t, false), build(t, true)
 	contracts := "CONTRACTS=" + t.TempDir()
-	if out := run(t, before, "TestContract", contracts); strings.Count(out, "has been written") != 2*len(changes) {
-		t.Fatalf("the first run has not written each contract:\n%s", out)
+	if out := run(t, before, "TestContract", contracts); strings.Contains(out, "--- PASS") {
+		t.Fatalf("a contract test passes without its file:\n%s", out)
 	}
 	if out := run(t, before, "TestContract", contracts); strings.Contains(out, "FAIL") || strings.Contains(out, "recorded") {
 		t.Fatalf("without a change:\n%s", out)
@@ -95,16 +95,20 @@ func source(isNew bool) string {
 			fmt.Fprintln(&methods, name+signature)
 			fmt.Fprintln(&fields, name, "func"+signature)
 			fmt.Fprintf(&generated, "%s: ShopClient{}.%[1]s,\n", name)
+			if c.onlyGenerated { // it may have a form that only generated code can call
+				fmt.Fprintf(&plain, "%s: ShopClient{}.%[1]s,\n", name)
+				continue
+			}
 			fmt.Fprintf(&plain, "%s: mpreg.Def[func%s](\"plain.%[1]s\").Bind(c),\n", name, signature)
 			fmt.Fprintf(&registrations, "s.MustRegister(\"plain.%s\", mpreg.Func(impl{}.%[1]s, mpreg.Params(%s)))\n", name, params)
 		}
-		fmt.Fprintf(&table, "%q: {%#v, func(ctx context.Context, s stubs) (any, error) { %s }},\n", suffix(i), names, expand(c.call))
+		fmt.Fprintf(&table, "%q: {%#v, %t, func(ctx context.Context, s stubs) (any, error) { %s }},\n", suffix(i), names, c.onlyGenerated, expand(c.call))
 	}
 	return fmt.Sprintf(`package shop
 
-import ("context"; "fmt"; "net/netip"; "time"; "github.com/mpreg/mpreg")
+import ("context"; "encoding/json"; "fmt"; "net/netip"; "slices"; "time"; "github.com/mpreg/mpreg")
 
-var (_ netip.Addr; _ time.Time)
+var (_ netip.Addr; _ time.Time; _ json.Number; _ = slices.Max[[]int])
 
 //mpreggen:readonly Shop
 
@@ -121,7 +125,7 @@ func plainStubs(c *mpreg.Client) stubs { return stubs{
 func register(s *mpreg.Server) error {
 %sreturn RegisterShop(s, impl{})
 }
-var changes = map[string]struct{ methods []string; call func(context.Context, stubs) (any, error) }{
+var changes = map[string]struct{ methods []string; onlyGenerated bool; call func(context.Context, stubs) (any, error) }{
 %s}
 `, &methods, &decls, &fields, &generated, &plain, &registrations, &table)
 }

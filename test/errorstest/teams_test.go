@@ -191,3 +191,14 @@ func TestPackageOfMain(t *testing.T) {
 		}
 	}
 }
+
+// A function of the previous release may replace the fields of a nested call's error, and then states no origin.
+func TestCauseNeverReplacesFields(t *testing.T) {
+	inner := from(thisPackage, 2002, "stockError", errTea)
+	cause := map[string]any{"code": int64(2002), "details": inner.Details}
+	edited := &stockError{"tea", 99}
+	err := errorOverLink(t, &mpreg.Error{Code: 2002, Details: map[string]any{"data": edited, "cause": cause}})
+	if got, ok := errors.AsType[*stockError](err); !ok || *got != *edited {
+		t.Errorf("got %v, want %v", got, edited)
+	}
+}

@@ -179,7 +179,7 @@ func TestPythonClient(t *testing.T) {
 	command, _, _ = strings.Cut(command, "\n")
 	run(t, dir, generator, strings.Fields(command)...)
 	out, err := python.Command(t.Context(), filepath.Join(dir, "main.py"), websocket).CombinedOutput()
-	if want := "Order 7 2000000000 /wA= 8 0.5 1\nshortage 3\n"; string(out) != want || err != nil {
+	if want := "Order 7 2000000000 b'test' 8 0.5 1\n{'id': 1} b'test'\nshortage 3\n"; string(out) != want || err != nil {
 		t.Errorf("got %s, %v, want %s", out, err, want)
 	}
 }

@@ -51,6 +51,14 @@ var (
 	_FormsTags  = exact.NewMethod(FormsTags, Forms.Tags, _Forms_form, ";result")
 )
 
+func init() {
+	exact.DeclareConstants(map[string]Stage{
+		"Delivered": Delivered,
+		"Packed":    Packed,
+		"Shipped":   Shipped,
+	})
+}
+
 // RegisterForms registers the methods of impl with the given locs. For options, use [FormsRegistrar].
 func RegisterForms(server *mpreg.Server, impl Forms, locs ...string) error {
 	return FormsRegistrar{}.Register(server, impl, locs...)

@@ -31,7 +31,10 @@ class ResultSchemaTest(unittest.TestCase):
             (text | None, {"type": ["string", "null"]}),
             (list[text], {"type": "array", "items": string}),
             (dict[str, text], {"type": "object", "additionalProperties": string}),
-            (TypedDict("Part", {"k": text}), {"type": "object", "properties": {"k": string}, "required": ["k"]}),
+            (
+                TypedDict("Part", {"k": text}),
+                {"type": "object", "properties": {"k": string}, "required": ["k"], "x-struct": "Part"},
+            ),
             (RootModel[text], string),
             (Annotated[datetime.datetime, in_json(lambda t: t.timestamp(), return_type=float)], {"type": "number"}),
             (Annotated[Decimal, in_json(lambda d: f"{d:f}")], {}),

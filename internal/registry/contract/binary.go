@@ -40,6 +40,11 @@ func (c *comparison) inWireFormat(sent, taken *schema) bool {
 	return c.binary && sent != nil && taken != nil && sent.wire.kind != "" && taken.wire.kind != ""
 }
 
+// isCutFrom reports whether s may be the message other within itself. A stored baseline lists no fields there.
+func (s *schema) isCutFrom(other *schema) bool {
+	return !s.opaque() && other != nil && other.wire.kind == kindMessage && s.is("object") && s.Title != "" && s.described().Properties == nil
+}
+
 // compareWire is compareValue for a value in protobuf's wire format.
 func (c *comparison) compareWire(path string, sent, taken *schema) {
 	sentKey, sentMap := strings.CutPrefix(sent.wire.kind, kindMap)

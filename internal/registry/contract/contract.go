@@ -30,10 +30,10 @@ type Description struct {
 	Extension
 }
 
-// An Extension is what mpreg.describe adds to a description for a request with [SharedHeader].
+// An Extension is what mpreg.describe adds to the description that a registry gives.
 type Extension struct {
 	Detailed bool            `json:"detailed,omitempty"` // the schemas have the keywords of [details] wherever they apply
-	Errors   json.RawMessage `json:"errors,omitempty"`   // those that the provider's program has registered: a list of [Error]
+	Errors   json.RawMessage `json:"errors,omitempty"`   // a list of the provider's [Error]s; only with [SharedHeader]
 }
 
 // An Error is a registered error.
@@ -247,8 +247,8 @@ func (c *Contract) compareParams(check *comparison, p *signature) {
 	for i := range n {
 		at := min(i, len(p.params)-1)
 		sent, taken := c.params[min(i, len(c.params)-1)], p.params[at]
-		// The parameter that receives the keywords also accepts null.
-		check.compareParam(argPath(i), sent, taken, p.keywords && at == len(p.params)-1)
+		// The parameter that receives the keywords also accepts null, though not from a generated client.
+		check.compareParam(argPath(i), sent, taken, p.keywords && at == len(p.params)-1 && !check.detailed)
 	}
 	last := argPath(n - 1)
 	if lastRequired && !slices.ContainsFunc(check.differences, func(d Difference) bool { return strings.HasPrefix(d.Field, last) }) {

@@ -21,8 +21,8 @@ func (c *comparison) compareDetails(path string, sent, taken *schema) {
 	if !c.detailed || sent == nil || taken == nil {
 		return
 	}
-	if takesAny := taken.opaque() && taken.form == ""; sent.form != taken.form && !takesAny {
-		c.mismatch(path, sent.withForm(), taken.withForm())
+	if takesAny := taken.opaque() && taken.form == ""; takesAny && sent.isBytes() || !takesAny && sent.form != taken.form {
+		c.mismatch(path, sent.withForm(), taken.withForm()) // bytes would arrive in any value as base64
 	} else if sent.is("integer") && !holdsIntegers(sent, taken) {
 		c.mismatch(path, "a larger integer", taken.integerLimit())
 	}
@@ -45,7 +45,7 @@ func (s *schema) withForm() string {
 	if s.form == "" {
 		return s.String()
 	}
-	return "a value of type " + s.form
+	return s.String() + " (" + s.form + ")"
 }
 
 // holdsIntegers reports whether taken keeps those integers of sent that its schema cannot exclude.
@@ -73,11 +73,13 @@ func (c *comparison) compareCBORKeys(path, key string, callers, function *schema
 	}
 }
 
+var synonyms = strings.NewReplacer(",gte=", ",min=", ",lte=", ",max=")
+
 func (s *schema) ruleList() []string {
 	if s == nil || s.rules == "" {
 		return nil
 	}
-	return strings.Split(s.rules, ",")
+	return strings.Split(synonyms.Replace("," + s.rules)[1:], ",")
 }
 
 func skipsZero(rule string) bool { return strings.HasPrefix(rule, "omit") }
@@ -85,7 +87,8 @@ func skipsZero(rule string) bool { return strings.HasPrefix(rule, "omit") }
 // compareRules reports the validation rules that may reject a value that was valid.
 func (c *comparison) compareRules(path string, sent, taken *schema) {
 	before, after := sent.ruleList(), taken.ruleList()
-	if slices.ContainsFunc(before, skipsZero) && !slices.ContainsFunc(after, skipsZero) {
+	checksZero := len(before) > 0 && skipsZero(before[0]) && len(after) > 0 && !skipsZero(after[0])
+	if checksZero || before != nil && after != nil && sent.is("null") != taken.is("null") { // behind a pointer, a zero is not empty
 		before = nil
 	}
 	for _, rule := range after {
@@ -96,7 +99,7 @@ func (c *comparison) compareRules(path string, sent, taken *schema) {
 }
 
 // bounds has the sign of the direction in which each of these rules gets looser.
-var bounds = map[string]float64{"min": -1, "gte": -1, "gt": -1, "max": 1, "lte": 1, "lt": 1}
+var bounds = map[string]float64{"min": -1, "gt": -1, "max": 1, "lt": 1}
 
 // implies reports whether a value that passes the rule old is known to pass rule.
 func implies(old, rule string) bool {

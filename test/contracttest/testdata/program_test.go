@@ -20,6 +20,9 @@ import (
 func TestContract(t *testing.T) {
 	for name, c := range changes {
 		for _, kind := range []string{"generated", "plain"} {
+			if kind == "plain" && c.onlyGenerated {
+				continue
+			}
 			t.Run(name+"/"+kind, func(t *testing.T) {
 				mpregtest.CheckContract(t, os.Getenv("CONTRACTS")+"/"+name+"-"+kind+".json", func(s *mpreg.Server) error {
 					err := register(s)

@@ -101,6 +101,11 @@ func init() {
 		"Own":  Own,
 		"Team": Team,
 	})
+	exact.DeclareConstants(map[string]Status{
+		"Held": Held,
+		"Open": Open,
+		"Paid": Paid,
+	})
 }
 
 // RegisterLedger registers the methods of impl with the given locs. For options, use [LedgerRegistrar].

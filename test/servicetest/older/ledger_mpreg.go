@@ -95,6 +95,10 @@ func init() {
 		"All": All,
 		"Own": Own,
 	})
+	exact.DeclareConstants(map[string]Status{
+		"Open": Open,
+		"Paid": Paid,
+	})
 }
 
 // RegisterLedger registers the methods of impl with the given locs. For options, use [LedgerRegistrar].
