@@ -47,3 +47,26 @@ func TestWorkerForm(t *testing.T) {
 	worker.Respond(call, "[-9007199254740995]")
 	b.sees("#console pre", "[\n  -9007199254740995\n]")
 }
+
+// A struct that has several places in a schema is described only once, and each place must show its fields.
+func TestFormOfRepeatedStructs(t *testing.T) {
+	type (
+		point struct{ X int }
+		route struct {
+			From, To point
+			Next     *route
+		}
+		options struct{ A, B point }
+	)
+	b := openBrowser(t)
+	s := nodetest.NewServer(t, mpreg.Config{})
+	s.MustRegister("plan", func(route, options) {})
+	page.Add(s)
+	nodetest.Run(t, s)
+	b.size(1280, 800, "light")
+	b.open(home(s) + "#function/plan")
+	b.sees("#actions", "Call")
+	b.click("#actions a", "Call")
+	b.await(`[...document.querySelectorAll("#console label b")].map((e) => e.textContent).join("; ")`, "args[0]; A; B; Node")
+	b.await(`document.querySelector("#console textarea").value.replace(/\s/g, "")`, `{"From":{"X":0},"To":{"X":0},"Next":null}`)
+}

@@ -68,3 +68,13 @@ func TestSchemaFields(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestRepeatedStructIsListedOnce(t *testing.T) {
+	const place = `{"type":"object","$ref":"#/$defs/Node"}`
+	s := Parse(json.RawMessage(`{"type":"object","properties":{"a":` + place + `,"b":` + place + `},
+		"$defs":{"Node":{"properties":{"next":` + place + `}}}}`))
+	want := []Field{{1, "a", "object (Node)", ""}, {2, "next", "object (Node)", ""}, {1, "b", "object (Node)", ""}}
+	if diff := cmp.Diff(want, s.Fields(1)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
