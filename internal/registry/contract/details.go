@@ -21,8 +21,9 @@ func (c *comparison) compareDetails(path string, sent, taken *schema) {
 	if !c.detailed || sent == nil || taken == nil {
 		return
 	}
+	// A receiver of any value needs no form, but it would get bytes as their base64.
 	if takesAny := taken.opaque() && taken.form == ""; takesAny && sent.isBytes() || !takesAny && sent.form != taken.form {
-		c.mismatch(path, sent.withForm(), taken.withForm()) // bytes would arrive in any value as base64
+		c.mismatch(path, sent.withForm(), taken.withForm())
 	} else if sent.is("integer") && !holdsIntegers(sent, taken) {
 		c.mismatch(path, "a larger integer", taken.integerLimit())
 	}
@@ -73,6 +74,7 @@ func (c *comparison) compareCBORKeys(path, key string, callers, function *schema
 	}
 }
 
+// synonyms replaces the rules that have a second name.
 var synonyms = strings.NewReplacer(",gte=", ",min=", ",lte=", ",max=")
 
 func (s *schema) ruleList() []string {
@@ -123,7 +125,7 @@ func (s *schema) mayRejectZero(depth int) bool {
 		if skipsZero(rule) {
 			return false
 		}
-		allowsZero := name != "gt" && (rule == name+"=0" || implies(name+"=0", rule)) && bounds[name] != 0
+		allowsZero := bounds[name] != 0 && implies(name+"=0", rule) && rule != "gt=0" && rule != "lt=0"
 		if !allowsZero || s.is("null") && !s.is("array") && !s.is("object") { // a nil pointer fails every rule
 			return true
 		}
