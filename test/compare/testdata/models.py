@@ -149,7 +149,21 @@ class Caller:
         return self._openapi["paths"][f"/call/{function}"]["post"]
 
     def _schema(self, body):
-        return json.dumps(body, sort_keys=True, separators=(",", ":"))
+        return json.dumps(self._inlined(body), sort_keys=True, separators=(",", ":"))
+
+    def _inlined(self, node):
+        """Puts each named type in its place, so that documents with and without names can be compared."""
+        if isinstance(node, list):
+            return [self._inlined(item) for item in node]
+        if not isinstance(node, dict):
+            return node
+        node = {key: value for key, value in node.items() if key != "x-python-type"}
+        either = node.get("anyOf", [])
+        if either[1:] == [{"type": "null"}] and "$ref" in either[0]:
+            node |= node.pop("anyOf")[0] | {"type": ["object", "null"]}
+        if "$ref" in node:
+            node = self._openapi["components"]["schemas"][node.pop("$ref").split("/")[-1]] | node
+        return {key: self._inlined(value) for key, value in node.items()}
 
     async def try_routes(self, pair):
         for route in self.ROUTES:

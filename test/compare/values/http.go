@@ -6,7 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"path"
+	"slices"
 	"strings"
 )
 
@@ -47,26 +50,72 @@ func fetchSchemas(ctx context.Context, nodeURL string) (string, error) {
 	var document struct {
 		Paths map[string]struct {
 			Post struct {
-				RequestBody json.RawMessage
-				Responses   map[string]json.RawMessage
+				RequestBody any
+				Responses   map[string]any
 			}
 		}
+		Components struct{ Schemas map[string]map[string]any }
 	}
-	if err := json.Unmarshal(body, &document); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(body))
+	decoder.UseNumber()
+	if err := decoder.Decode(&document); err != nil {
 		return "", err
 	}
 	var lines strings.Builder
-	for path, operations := range document.Paths {
-		route, id, _ := strings.Cut(strings.TrimPrefix(path, "/call/"), ".")
+	for url, operations := range document.Paths {
+		route, id, _ := strings.Cut(strings.TrimPrefix(url, "/call/"), ".")
 		if !strings.HasSuffix(route, "-schema") {
 			continue
 		}
-		for part, text := range map[string]json.RawMessage{"request": operations.Post.RequestBody, "result": operations.Post.Responses["200"]} {
-			words := strings.Join(strings.Fields(string(text)), " ") // the document may be indented
-			fmt.Fprintf(&lines, "value=%s route=%s receiver=openapi-%s\t%s\n", id, route, part, words)
+		for part, tree := range map[string]any{"request": operations.Post.RequestBody, "result": operations.Post.Responses["200"]} {
+			text, _ := json.Marshal(inlined(tree, document.Components.Schemas, nil)) // it was decoded from JSON
+			fmt.Fprintf(&lines, "value=%s route=%s receiver=openapi-%s\t%s\n", id, route, part, text)
 		}
 	}
 	return lines.String(), nil
+}
+
+// inlined returns a part of a document with each named type in its place, so that documents with and without names can be
+// compared. A type within itself allows any value.
+func inlined(node any, schemas map[string]map[string]any, within []string) any {
+	if list, ok := node.([]any); ok {
+		out := make([]any, len(list))
+		for i, item := range list {
+			out[i] = inlined(item, schemas, within)
+		}
+		return out
+	}
+	in, ok := node.(map[string]any)
+	if !ok {
+		return node
+	}
+	out := maps.Clone(in)
+	ref, _ := in["$ref"].(string)
+	if either, _ := in["anyOf"].([]any); len(either) == 2 && fmt.Sprint(either[1]) == "map[type:null]" {
+		first, _ := either[0].(map[string]any)
+		if ref, _ = first["$ref"].(string); ref != "" {
+			delete(out, "anyOf")
+			out["type"] = []any{"null", "object"}
+		}
+	}
+	if slices.Contains(within, ref) {
+		return map[string]any{}
+	}
+	if ref != "" {
+		place := out
+		out, within = maps.Clone(schemas[path.Base(ref)]), append(slices.Clip(within), ref)
+		maps.Copy(out, place)
+		delete(out, "$ref")
+	}
+	if closed, ok := out["unevaluatedProperties"]; ok {
+		out["additionalProperties"] = closed
+		delete(out, "unevaluatedProperties")
+	}
+	delete(out, "x-python-type")
+	for key, value := range out {
+		out[key] = inlined(value, schemas, within)
+	}
+	return out
 }
 
 func httpURL(nodeURL string) string { return "http" + strings.TrimPrefix(nodeURL, "ws") }
