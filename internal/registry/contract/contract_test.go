@@ -226,7 +226,7 @@ func TestFloatsOfEarlierReleases(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := append(saved.Compare(describe(t, stub)).Differences, fromType(t, stub).Compare(old).Differences...); got != nil {
+	if got := slices.Concat(saved.Compare(describe(t, stub)).Differences, fromType(t, stub).Compare(old).Differences); got != nil {
 		t.Errorf("got %q", got)
 	}
 }
