@@ -58,15 +58,13 @@ func (s *Server) describe(ctx context.Context, name string) ([]listedDescription
 	if err != nil {
 		return nil, err
 	}
-	limit := s.node.Config.MaxMessageBytes
-	isShared := InfoFromContext(ctx).Headers[contract.SharedHeader] == contract.SharedValue
-	// Without sharing, each shard would repeat the errors. And an error may belong to a function that is hidden from the caller.
-	if !isShared || s.visibleTo(ctx) != nil {
+	if s.visibleTo(ctx) != nil { // an error may belong to a function that is hidden from the caller
 		for i := range list {
 			list[i].Errors = nil
 		}
 	}
-	if isShared {
+	limit := s.node.Config.MaxMessageBytes
+	if InfoFromContext(ctx).Headers[contract.SharedHeader] == contract.SharedValue {
 		contract.Share(list)
 		limit = max(limit, wire.MaxMessage) // for OpenAPI, the result never becomes a message
 	}
@@ -122,7 +120,10 @@ func (s *Server) describeLocal(ctx context.Context, quota *admission.Quota, name
 		return nil, err
 	}
 	defer done()
-	extension := contract.Extension{Detailed: true, Errors: registeredErrors()}
+	extension := contract.Extension{Detailed: true}
+	if InfoFromContext(ctx).Headers[contract.ErrorsHeader] == contract.SharedValue {
+		extension.Errors = registeredErrors()
+	}
 	var list []listedDescription
 	for d := range s.offers.Registry.Descriptions(name) {
 		if err := ctx.Err(); err != nil {
@@ -202,7 +203,7 @@ func minEncodedSize(list []listedDescription) (size int64) {
 		for _, loc := range d.Locs {
 			size += int64(len(loc))
 		}
-		for _, schema := range d.Schemas() {
+		for _, schema := range append(d.Schemas(), &d.Errors) {
 			size += int64(len(*schema))
 		}
 	}

@@ -89,7 +89,7 @@ func describeNode(ctx context.Context, client *mpreg.Client) ([]contract.Report,
 	if err != nil {
 		return nil, err
 	}
-	client = client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue))
+	client = client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue), mpreg.Header(contract.ErrorsHeader, contract.SharedValue))
 	reports := contract.Describe(ctx, members, func(*contract.Member, contract.Registration) bool { return true },
 		func(ctx context.Context, _, name string) ([]contract.Description, error) {
 			return mpreg.Call[[]contract.Description](ctx, client, "mpreg.describe", name)

@@ -127,7 +127,7 @@ func (c *checkCommand) describe(ctx context.Context, wanted func(name string) bo
 			contract.AddBuiltin(members, name)
 		}
 	}
-	ask := client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue))
+	ask := client.With(mpreg.Header(contract.SharedHeader, contract.SharedValue), mpreg.Header(contract.ErrorsHeader, contract.SharedValue))
 	reports := contract.Describe(ctx, members,
 		func(_ *contract.Member, r contract.Registration) bool { return wanted(r.Name) },
 		func(ctx context.Context, id, name string) ([]contract.Description, error) {

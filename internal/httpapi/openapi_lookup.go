@@ -162,7 +162,8 @@ func (c *httpCall) describe(ctx context.Context, l *lookup) *rpcerr.Error {
 
 // callDescribe calls mpreg.describe on node, or on this node if that is empty.
 func (c *httpCall) callDescribe(ctx context.Context, node, name string) ([]description, *rpcerr.Error) {
-	request := &wire.Request{Node: node, EndToEnd: wire.EndToEnd{Headers: wire.Headers{contract.SharedHeader: contract.SharedValue}}}
+	headers := wire.Headers{contract.SharedHeader: contract.SharedValue, contract.ErrorsHeader: contract.SharedValue}
+	request := &wire.Request{Node: node, EndToEnd: wire.EndToEnd{Headers: headers}}
 	list, e := callBuiltin[[]description](ctx, c, request, "mpreg.describe", name)
 	contract.Resolve(list)
 	return list, e

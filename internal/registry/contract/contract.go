@@ -33,7 +33,7 @@ type Description struct {
 // An Extension is what mpreg.describe adds to the description that a registry gives.
 type Extension struct {
 	Detailed bool            `json:"detailed,omitempty"` // the schemas have the keywords of [details] wherever they apply
-	Errors   json.RawMessage `json:"errors,omitempty"`   // a list of the provider's [Error]s; only with [SharedHeader]
+	Errors   json.RawMessage `json:"errors,omitempty"`   // a list of the provider's [Error]s; only with [ErrorsHeader]
 }
 
 // An Error is a registered error.

@@ -17,6 +17,9 @@ const (
 	SharedValue  = "shared"
 )
 
+// ErrorsHeader, with [SharedValue] and beside [SharedHeader], asks for [Extension.Errors].
+const ErrorsHeader = "mpreg-errors"
+
 // Schemas returns pointers to the schemas of a description, in the order that numbers them.
 func Schemas(params []json.RawMessage, keywords, result *json.RawMessage) []*json.RawMessage {
 	list := make([]*json.RawMessage, 0, len(params)+2)
