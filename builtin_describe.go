@@ -60,7 +60,7 @@ func (s *Server) describe(ctx context.Context, name string) ([]listedDescription
 	}
 	if s.visibleTo(ctx) != nil { // an error may belong to a function that is hidden from the caller
 		for i := range list {
-			list[i].Errors = nil
+			list[i].Extension = contract.Extension{Detailed: list[i].Detailed}
 		}
 	}
 	limit := s.node.Config.MaxMessageBytes
@@ -122,7 +122,7 @@ func (s *Server) describeLocal(ctx context.Context, quota *admission.Quota, name
 	defer done()
 	extension := contract.Extension{Detailed: true}
 	if InfoFromContext(ctx).Headers[contract.ErrorsHeader] == contract.SharedValue {
-		extension.Errors = registeredErrors()
+		extension = contract.Extension{Detailed: true, Errors: registeredErrors()}
 	}
 	var list []listedDescription
 	for d := range s.offers.Registry.Descriptions(name) {

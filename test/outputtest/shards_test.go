@@ -15,10 +15,18 @@ import (
 	"github.com/mpreg/mpreg/mpregtest"
 )
 
-// A branch has a large schema when nested: the size doubles with each level.
-type branch[T any] struct{ Left, Right *T }
-
-type tree branch[branch[branch[branch[branch[branch[branch[int]]]]]]]
+// A tree has a large schema, because its structs all have different types.
+type (
+	branch[L, R any] struct {
+		Left  *L
+		Right *R
+	}
+	level1[T any] = branch[[1]T, [2]T]
+	level2[T any] = branch[level1[[1]T], level1[[2]T]]
+	level3[T any] = branch[level2[[1]T], level2[[2]T]]
+	level4[T any] = branch[level3[[1]T], level3[[2]T]]
+	tree          branch[level4[int], level4[bool]]
+)
 
 func identity[T any](x T) T { return x }
 
