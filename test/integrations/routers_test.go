@@ -210,12 +210,14 @@ func (m *mounted) testRedirects(t *testing.T) {
 }
 
 // testTrace checks that the parent of a call's span is the span of otelhttp, whether or not that has a parent.
+// The function's span is a child of the call's.
 func (m *mounted) testTrace(t *testing.T) {
 	for _, traceparent := range []string{"", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"} {
 		before := len(m.spans.Started())
 		send(t, m.client, http.MethodPost, m.base+"/call/traced", "", "Traceparent", traceparent)
 		spans := m.spans.Started()[before:]
-		if len(spans) != 2 || spans[1].Name() != "traced" || !spans[1].Parent().Equal(spans[0].SpanContext()) {
+		if len(spans) != 3 || spans[1].Name() != "traced" || !spans[1].Parent().Equal(spans[0].SpanContext()) ||
+			spans[2].Parent().SpanID() != spans[1].SpanContext().SpanID() {
 			t.Errorf("traceparent %q: %d spans, and the call's is not a child of the request's", traceparent, len(spans))
 		}
 	}
