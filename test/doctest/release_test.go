@@ -127,7 +127,9 @@ func (l *failureLog) Errorf(format string, args ...any) { l.text = fmt.Sprintf(f
 // TestReleaseBreaksContract checks what the guide says that TestContract prints for release 2.
 func TestReleaseBreaksContract(t *testing.T) {
 	log := &failureLog{TB: t}
-	mpregtest.CheckContract(log, "testdata/contract.json", func(s *mpreg.Server) error {
+	dir := t.TempDir() // a check that wrongly passes would overwrite the file
+	testkit.Must(t, os.CopyFS(dir, os.DirFS("testdata")))
+	mpregtest.CheckContract(log, filepath.Join(dir, "contract.json"), func(s *mpreg.Server) error {
 		registerCheckout[renamedCart](s)
 		return nil
 	})

@@ -12,7 +12,7 @@ func withField(t reflect.Type, rules string) reflect.Type {
 	if t != nil {
 		fields = append(fields, reflect.StructField{Name: "N", Type: t, Tag: reflect.StructTag(`validate:"` + rules + `"`)})
 	}
-	in := []reflect.Type{reflect.TypeFor[context.Context](), reflect.StructOf(fields)}
+	in := []reflect.Type{reflect.TypeFor[context.Context](), reflect.StructOf(fields), reflect.TypeFor[int]()} // a last struct has further rules
 	return reflect.FuncOf(in, []reflect.Type{reflect.TypeFor[error]()}, false)
 }
 
@@ -28,6 +28,7 @@ func TestChangedRules(t *testing.T) {
 	for rules, want := range map[[2]string]bool{
 		{"min=1", "gte=1"}: false, {"lte=1", "max=2"}: false, {"gt=1", "gt=0"}: false, {"lt=1", "lt=2"}: false,
 		{"min=1", "min=2"}: true, {"max=2", "max=1"}: true, {"gt=0", "gt=1"}: true, {"lt=2", "lt=1"}: true,
+		{"oneof=1 2", "oneof=2 1 3"}: false, {"oneof=1 2", "oneof=1"}: true,
 		{"min=1", "gt=1"}: true, {"ne=1", "ne=2"}: true, {"ne=1", "ne=1,max=5"}: true, {"", "required"}: true,
 		{"min=1", "omitempty,min=1"}: false, {"omitempty,min=1", "min=1,omitempty"}: true, {"omitempty,min=1", "omitempty"}: false,
 	} {
@@ -52,7 +53,7 @@ func TestRulesOfNewField(t *testing.T) {
 		want  bool
 	}{
 		{number, "min=0,max=5", false}, {number, "gt=-1", false}, {number, "omitempty,min=1", false}, {reflect.TypeFor[[]int](), "max=5", false},
-		{number, "min=1", true}, {number, "max=-1", true}, {number, "lt=0", true}, {number, "ne=0", true}, {reflect.TypeFor[*int](), "max=5", true},
+		{number, "min=1", true}, {number, "max=-1", true}, {number, "lt=0", true}, {number, "gt=0", true}, {number, "ne=0", true}, {reflect.TypeFor[*int](), "max=5", true},
 		{reflect.TypeFor[inner](), "", true}, {reflect.TypeFor[*inner](), "", false},
 	} {
 		if got := isReported(t, withField(nil, ""), withField(c.typ, c.rules), true); got != c.want {
