@@ -27,7 +27,7 @@ func TestDeclaredConstants(t *testing.T) {
 		{enum("Fee T = 30; Minimum T = 100"), ""},
 		{enum("Fee T = 30; Minimum T = 100", "const (X = iota; Y)"), ""},
 		{enum("ChunkSize T = iota + 64"), ""},
-		{enum(two, methodPair("Text", "T")), ""}, // it travels by name
+		{enum(two, methodPair("Text", "T")), "A B"}, // it travels by name, but omitempty leaves out its zero
 		{enum(two, methodPair("Text", "T"), "//mpreggen:send T"), "A B"},
 		{enum(two, "func (T) MarshalText() ([]byte, error) { panic(0) }"), "A B"},
 		{enum(two, "func (T) String() string { panic(0) }"), "A B"},

@@ -133,7 +133,7 @@ func TestReleaseBreaksContract(t *testing.T) {
 		registerCheckout[renamedCart](s)
 		return nil
 	})
-	if want := read(t, "docs/guides/releasing.md").block(t, "text"); !strings.Contains(log.text, want) {
+	if want, _, _ := strings.Cut(read(t, "docs/guides/releasing.md").block(t, "text"), "..."); !strings.Contains(log.text, want) {
 		t.Errorf("got %s, want %s", log.text, want)
 	}
 }

@@ -25,7 +25,7 @@ class ResultSchemaTest(unittest.TestCase):
 
     def test_has_the_type_that_is_sent(self):
         text = Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)]
-        string = {"type": "string"}
+        string, number = {"type": "string"}, {"type": "number"}
         for annotation, want in [
             (text, string),
             (text | None, {"type": ["string", "null"]}),
@@ -42,7 +42,8 @@ class ResultSchemaTest(unittest.TestCase):
             (Masked, string),
             (pydantic.SerializeAsAny[Card], self.schema(Card)),
             (Annotated[datetime.date, in_json(lambda d: d, return_type=datetime.date)], self.schema(datetime.date)),
-            (float if PYDANTIC == (2, 0) else Decimal, {"type": "number"}),  # 2.0 declares a serializer for decimals
+            # pydantic 2.0 declares a serializer for decimals.
+            (float, number) if PYDANTIC == (2, 0) else (Decimal, number | {"x-python-type": "Decimal"}),
         ]:
             with self.subTest(annotation):
                 self.assertEqual(self.schema(annotation), want)
@@ -96,4 +97,5 @@ class ResultSchemaTest(unittest.TestCase):
     def test_argument_keeps_its_type(self):
         def pay(price: model_of(Annotated[Decimal, in_json(lambda d: f"{d:f}", return_type=str)])): ...
 
-        self.assertEqual(Signature(pay, False).schema()["params"][0]["properties"], {"f": {"type": "number"}})
+        number = {"type": "number", "x-python-type": "Decimal"}
+        self.assertEqual(Signature(pay, False).schema()["params"][0]["properties"], {"f": number})
