@@ -9,12 +9,8 @@ import (
 	"github.com/mpreg/mpreg/internal/hook/protohook"
 )
 
-// maxSchemaFields limits the fields that an expanded schema lists. Messages that share types would otherwise make it
-// grow exponentially.
-const maxSchemaFields = 2000
-
-func (adapter) Schema(x any, input, expanded bool) *jsonschema.Schema {
-	b := schemaBuilder{input: input, expanded: expanded, described: make(map[protoreflect.FullName]bool)}
+func (adapter) Schema(x any, input bool) *jsonschema.Schema {
+	b := schemaBuilder{input: input, described: make(map[protoreflect.FullName]bool)}
 	if enum, ok := x.(protoreflect.Enum); ok {
 		if !input {
 			return &jsonschema.Schema{Type: "integer"} // outside a message
@@ -31,9 +27,8 @@ func (adapter) Schema(x any, input, expanded bool) *jsonschema.Schema {
 // schemaBuilder derives schemas from descriptors. Objects are open and require only the required fields
 // of proto2, because either side may have a newer version of a message.
 type schemaBuilder struct {
-	input, expanded bool
-	described       map[protoreflect.FullName]bool // if expanded, only the enclosing messages
-	fields          int                            // listed so far
+	input     bool
+	described map[protoreflect.FullName]bool
 }
 
 // withKeyword sets a keyword of s that describes the wire format, and returns s.
@@ -62,13 +57,11 @@ func (b *schemaBuilder) content(d protoreflect.MessageDescriptor) *jsonschema.Sc
 		return wellKnownSchema(d.Name())
 	}
 	s := &jsonschema.Schema{Type: "object", Title: string(d.FullName())}
-	if b.described[d.FullName()] || b.expanded && b.fields >= maxSchemaFields {
+	if b.described[d.FullName()] {
 		return s
 	}
 	b.described[d.FullName()] = true
-	defer func() { b.described[d.FullName()] = !b.expanded }()
 	fields := d.Fields()
-	b.fields += fields.Len()
 	s.Properties = make(map[string]*jsonschema.Schema, fields.Len())
 	for i := range fields.Len() {
 		f := fields.Get(i)

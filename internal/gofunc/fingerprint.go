@@ -7,7 +7,6 @@ import (
 	"reflect"
 
 	"github.com/mpreg/mpreg/internal/generated"
-	"github.com/mpreg/mpreg/internal/hook/protohook"
 	"github.com/mpreg/mpreg/internal/traits"
 )
 
@@ -46,8 +45,7 @@ func (w *typeWriter) write(t reflect.Type) {
 		name = "RawMessage"
 	}
 	w.printf("%s %s %t(", t.Kind(), name, traits.DecodesItself(t))
-	if protohook.KindOf(t) == protohook.Adapted { // a message may hide its fields
-		s := protohook.Installed().Schema(reflect.New(t).Interface(), true, true)
+	if s := messageSchema(t, toDecode); s != nil { // a message may hide its fields
 		w.printf("%s);", encodeSchema(withoutWireKeywords(s)))
 		return
 	}

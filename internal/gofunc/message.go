@@ -33,7 +33,7 @@ func messageSchema(t reflect.Type, d direction) *jsonschema.Schema {
 	if protohook.KindOf(t) != protohook.Adapted {
 		return nil
 	}
-	return protohook.Installed().Schema(reflect.New(t).Interface(), d == toDecode, false)
+	return protohook.Installed().Schema(reflect.New(t).Interface(), d == toDecode)
 }
 
 // withoutWireKeywords returns a copy of a message's schema for its fingerprint, which must equal that of the
