@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/mpreg/mpreg/internal/gofunc"
@@ -26,6 +27,9 @@ func nameTypes(functions []*lookup) object {
 		for i := range f.offers {
 			f.offers[i].AddTo(&table)
 		}
+	}
+	if slices.ContainsFunc(functions, func(f *lookup) bool { return len(f.offers) == 0 }) {
+		errorLists = nil // an authorizer has hidden a function, to which any of the errors may belong
 	}
 	errs := contract.ErrorsOf(errorLists)
 	for i := range errs {

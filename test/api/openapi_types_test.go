@@ -1,6 +1,7 @@
 package mpreg_test
 
 import (
+	"context"
 	"encoding/json"
 	"maps"
 	"net/url"
@@ -110,5 +111,24 @@ func TestOpenAPINamesAreDistinct(t *testing.T) {
 		if !strings.Contains(got[name], `{"`+key+`":`) && !strings.Contains(got[name], `,"`+key+`":`) {
 			t.Errorf("%s lacks %s: %s; the names are %q", name, key, got[name], slices.Sorted(maps.Keys(got)))
 		}
+	}
+}
+
+// An error may belong to the function that an authorizer hides.
+func TestOpenAPIHidesErrorsWithAFunction(t *testing.T) {
+	mpreg.RegisterError(2801, (*noShipmentError)(nil))
+	s := nodetest.Serve(t, mpreg.Config{}, mpreg.WithEntryAuthorizer(func(_ context.Context, call *mpreg.Invocation) error {
+		if len(call.Args) > 0 && strings.Contains(call.Args[0].String(), "hidden") {
+			return mpreg.Errorf(mpreg.PermissionDenied, "hidden")
+		}
+		return nil
+	}))
+	s.MustRegister("open", func() {})
+	if componentsOf(t, s)["NoShipmentError"] == "" {
+		t.Error("the error is missing although every function is visible")
+	}
+	s.MustRegister("hidden", func() {})
+	if got := componentsOf(t, s); got["NoShipmentError"]+got["RegisteredError"] != "" {
+		t.Errorf("got the errors %s", got["RegisteredError"])
 	}
 }
